@@ -331,3 +331,23 @@ fn a_provider_that_does_not_move_keeps_its_host() {
     grid(&bench, "push --all").exits(0);
     assert_eq!(host(), "new");
 }
+
+#[test]
+fn a_take_over_removes_no_refused_service() {
+    let bench = deployed("");
+    let old = password(&bench, "side");
+    fs::remove_dir_all(bench.path(".grid")).unwrap();
+    bench.edit("[services.side]", "[services.side]\nenv.KEY = '${KEY}'");
+    write(&bench, "app2 side2");
+    for _ in 0..2 {
+        grid(&bench, "push --all --take-over")
+            .exits(4)
+            .prints("the take-over would remove side")
+            .prints("{% raw %}");
+        assert_eq!(running(&bench), "app1 side1");
+        assert!(is_granted(&bench, &old));
+    }
+    bench.edit("${KEY}", "value");
+    grid(&bench, "push --all --take-over").exits(0);
+    assert_eq!(running(&bench), "app2 side2");
+}

@@ -14,6 +14,7 @@ use crate::push::failures::Problem;
 use crate::push::isolation::changes::Comparison;
 use crate::push::run::Run;
 use crate::state::manifest::ServiceManifest;
+use crate::types::text::short_list;
 use crate::types::{NodeName, ServiceName};
 
 const UNKNOWN_VERSION: &str =
@@ -28,6 +29,7 @@ impl Run<'_> {
         }
         if keeping.scope.restarted().is_none() {
             self.restrict_kept_services();
+            self.refuse_take_over();
         }
         for (name, kept) in &keeping.services {
             for node in kept
@@ -43,6 +45,36 @@ impl Run<'_> {
                     self.fail(node, problem);
                 }
             }
+        }
+    }
+
+    /// A service that another store deployed cannot be kept. Replacing that store's other releases would close its accounts.
+    fn refuse_take_over(&mut self) {
+        let inputs = self.inputs;
+        let machines = self.state.fleet.iter().filter(|(node, machine)| {
+            machine.is_hearsay()
+                && inputs.mesh.nodes.contains_key(*node)
+                && !inputs.is_on_hold(node)
+                && !self.progress.failed.contains_key(*node)
+        });
+        let held = machines
+            .clone()
+            .flat_map(|(_, machine)| machine.declarable());
+        let lost: BTreeSet<_> = held.filter(|name| inputs.keeping.keeps(name)).collect();
+        if lost.is_empty() {
+            return;
+        }
+        let names = short_list(lost);
+        let cause = format!("the take-over would remove {names}, which this push does not deliver");
+        let failure = Failure {
+            hint: Some(format!(
+                "repeat the take-over in a push that delivers {names}"
+            )),
+            ..failure(StepKind::Source, cause)
+        };
+        let nodes: Vec<_> = machines.map(|(node, _)| node.clone()).collect();
+        for node in nodes {
+            self.fail(&node, Problem::Refused(failure.clone()));
         }
     }
 
