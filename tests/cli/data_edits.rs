@@ -114,6 +114,18 @@ fn a_rollback_that_is_the_first_to_meet_the_edit_keeps_the_files() {
 }
 
 #[test]
+fn a_kept_version_keeps_a_path_that_is_still_empty() {
+    for command in [["push", "--keep-versions"], ["rollback", "app"]] {
+        let bench = deployed("['uploads/']");
+        bench.edit("['uploads/']", "['media/']");
+        bench.edit("'v2'", "'v3'");
+        bench.grid(&command).exits(0);
+        bench.file(&of_app("uploads/photo"), "mine");
+        assert_eq!(bench.read("m/data/app/uploads/photo"), "mine");
+    }
+}
+
+#[test]
 fn an_accepted_edit_is_not_questioned_again() {
     let bench = waiting();
     bench.edit("apply =", "test = ['false']\napply =");

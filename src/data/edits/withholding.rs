@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::detection::{deployed_name, find, instances};
-use super::paths::DeployedPaths;
+use super::paths::{DeployedPaths, merged};
 use crate::kinds::ExecOptions;
+use crate::mesh::persist::PersistentPath;
 use crate::mesh::{Consumption, Mesh, Provides, Service};
 use crate::state::edits::{Database, Edit};
 use crate::state::sent::Fleet;
@@ -44,6 +45,16 @@ pub(crate) fn withhold<'a>(
         }
     }
     Ok(withheld)
+}
+
+/// The declared paths of `service` together with the deployed ones.
+pub(crate) fn with_deployed_paths(
+    service: &Service,
+    fleet: &Fleet,
+    paths: &DeployedPaths,
+) -> Vec<PersistentPath> {
+    let deployed = deployed_name(fleet, service).map(|holder| paths.all_of(holder));
+    merged(deployed.iter().flatten().chain(&service.persist))
 }
 
 /// `declared` with the deployed SQL provider of each service that has another one now.
