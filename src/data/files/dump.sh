@@ -96,13 +96,14 @@ write_checked() {
 		fail_with_messages "failed to read $path" "$messages"
 }
 dump_path() {
-	local messages dump_start
+	local messages dump_start hard_links
 	# The application may be between two renames.
 	[ ! -d "$live" ] || [ -e "$live/$path" ] || sleep 1
 	locate || { head -c 10240 /dev/zero; return; } # an empty archive
 	enter_data && prepare_overlay || return
 	# The times of files lag behind the clock.
 	dump_start=$(($(date +%s) - 1))
+	hard_links=$(list_hard_links)
 	write_checked write_data
 	case $messages in
 	*"No such file"* | *"File removed before"* | *"File shrank by"*) note "warning: $path changed while it was read" ;;

@@ -19,6 +19,10 @@ list_changed_files() {
 	fi 2>/dev/null
 }
 
+# BusyBox's tar makes hard links last, and fails if a later member has the name. GNU tar reports no change for a link.
+list_hard_links() { has_gnu_tar || [ "$kind" = file ] || find . -type f -links +1 2>/dev/null; }
+print_other_name() { [ "$1" != file ] || [ "$2" = "$changed" ] || [ ! "$2" -ef "$changed" ] || echo "$2"; }
+
 print_start_digest() { head -c "$size" $open_file | sha256sum; }
 has_only_grown() {
 	local earlier="$last_size"
@@ -40,17 +44,20 @@ reread_once() {
 	has_only_grown && { [ -z "$is_small" ] || [ "$last_size" = "$size" ]; }
 }
 reread_file() (
-	changed=$1 last_size="" attempts=0 own_links=1
+	changed=$1 last_size="" attempts=0 own_links=1 other_names=""
 	# A log only grows, and may be large. SQLite rebuilds its shared memory.
 	case $1 in *.log | *-shm) exit 0 ;; esac
 	if [ "$overlay" ] && [ -f "$overlay/$1" ]; then cd "$overlay" && own_links=2 || exit; fi
 	is_file "$1" && links=$(stat -c %h "$1" 2>/dev/null) || exit 0
-	# A new hard link also counts as a change.
-	[ "$links" -le $own_links ] || [ "$(stat -c %Y "$1")" -ge "$dump_start" ] 2>/dev/null || exit 0
+	if [ "$links" -gt $own_links ] || has_line "$hard_links" "$1"; then
+		# A new or removed hard link also counts as a change.
+		[ "$(stat -c %Y "$1")" -ge "$dump_start" ] 2>/dev/null || exit 0
+		if has_gnu_tar; then other_names=$(walk print_other_name); else attempts=$max_rereads; fi
+	fi
 	while is_file "$1" && [ $((attempts += 1)) -le $max_rereads ]; do
 		reread_once 9<"$1" || continue
 		# The other names of the file keep its first copy.
-		[ "$links" -gt $own_links ] && break
+		[ "$other_names" ] && break
 		exit 0
 	done
 	# backup.rs knows this text.

@@ -133,6 +133,41 @@ fn a_rewrite_that_sets_an_old_time_is_read_again() {
 }
 
 #[test]
+fn a_hard_link_matters_only_inside_the_saved_path() {
+    for (link, exit) in [("outside".to_owned(), 0), (format!("{MEDIA}/link"), 4)] {
+        let mut bench = with_data("");
+        let file = format!("{MEDIA}/events");
+        bench.file(&file, &"a".repeat(BYTES));
+        std::fs::hard_link(bench.path(&file), bench.path(&link)).unwrap();
+        change_during_tar(&mut bench, "echo event >>events");
+        bench.grid(&["backup", "app", "app.age"]).exits(exit);
+        bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+    }
+}
+
+#[test]
+fn busybox_restores_the_hard_links_that_changed_during_a_backup() {
+    require!("busybox");
+    for (change, exit) in [("rm -f events", 0), ("echo event >>events", 4)] {
+        let mut bench = with_data("");
+        let [file, link] = ["events", "link"].map(|name| format!("{MEDIA}/{name}"));
+        bench.file(&file, &"a".repeat(BYTES));
+        let path = bench.path(&file).display().to_string();
+        runs("touch", &["-t", "200001010000", &path]);
+        std::fs::hard_link(&path, bench.path(&link)).unwrap();
+        // The change comes after tar has read both names.
+        let script = format!(
+            r#"busybox tar "$@" || exit
+case $PWD:$1 in */app/media:-c*) {change} ;; esac"#
+        );
+        wrap(&mut bench, "tar", &script);
+        bench.grid(&["backup", "app", "app.age"]).exits(exit);
+        bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+        assert!(bench.read(&link) == "a".repeat(BYTES));
+    }
+}
+
+#[test]
 fn a_directory_that_vanishes_during_the_listing_fails_no_backup() {
     let mut bench = with_data("");
     let script = r#"case $PWD:$2 in */app/media:!) set -- ./vanished "$@" ;; esac
