@@ -29,7 +29,12 @@ has_only_grown() {
 	last_size=$(stat -Lc %s $open_file) && [ "$last_size" -ge "$earlier" ] && [ "$(print_start_digest)" = "$digest" ]
 } 2>/dev/null
 is_being_written() { [ $(($(date +%s) - $(stat -Lc %Z $open_file))) -lt 2 ]; }
-list_changed_file() { printf '%s\0' "$changed"; }
+# Without GNU tar the file may be new, and so may its directories.
+list_changed_file() {
+	local name="$changed"
+	printf '%s\0' "$name"
+	has_gnu_tar || until [ "${name#*/*/}" = "$name" ]; do name=${name%/*} && printf '%s/.\0' "$name"; done
+}
 # Fails unless it has written a sound copy. A writer may be between two steps of a rewrite, so it gets time to go on.
 # One step replaces a page, so a small file that keeps its size needs no such pause.
 reread_once() {

@@ -168,6 +168,21 @@ case $PWD:$1 in */app/media:-c*) {change} ;; esac"#
 }
 
 #[test]
+fn busybox_keeps_the_mode_of_a_directory_that_is_created_during_a_backup() {
+    require!("busybox");
+    let mut bench = with_data("");
+    let script = r#"busybox tar "$@" || exit
+case $PWD:$1 in */app/media:-c*) [ -d new ] || (umask 077 && mkdir -p new/inner && echo a >new/inner/a) ;; esac"#;
+    wrap(&mut bench, "tar", script);
+    bench.grid(&["backup", "app", "app.age"]).exits(0);
+    bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+    for name in ["new", "new/inner"] {
+        let directory = bench.path(&format!("{MEDIA}/{name}")).metadata().unwrap();
+        assert_eq!(directory.permissions().mode() & 0o777, 0o700, "{name}");
+    }
+}
+
+#[test]
 fn a_directory_that_vanishes_during_the_listing_fails_no_backup() {
     let mut bench = with_data("");
     let script = r#"case $PWD:$2 in */app/media:!) set -- ./vanished "$@" ;; esac
