@@ -182,6 +182,26 @@ fn a_shallow_clone_is_refused_until_it_merges_a_hotfix_of_another_branch() {
 }
 
 #[test]
+fn a_recovery_from_a_stale_clone_takes_the_advised_flag() {
+    require!("git");
+    let clones = Clones::new();
+    clones.deploy_hotfix();
+    clones.git("", "clone --no-local --depth 1 origin job");
+    let run = |line: &str| {
+        let arguments: Vec<_> = line.split(' ').collect();
+        clones.bench.grid_with(("GRID_STORE", "store"), &arguments)
+    };
+    run("--mesh clone/ops backup --all safe").exits(0);
+    for lost in ["machine", "store"] {
+        std::fs::remove_dir_all(clones.bench.path(lost)).unwrap();
+    }
+    let recover = "--mesh job/ops restore --all safe --yes";
+    run(recover).exits(7).prints("add `--older`");
+    run(&format!("{recover} --older")).exits(0);
+    assert_eq!(clones.bench.read("machine/current/services/db/a"), "db2");
+}
+
+#[test]
 fn a_squash_merged_hotfix_needs_the_whole_history() {
     require!("git");
     let clones = Clones::new();

@@ -65,6 +65,9 @@ pub struct Arguments {
     /// Proceed although the restore cannot be rehearsed, or the old data cannot be kept
     #[arg(long)]
     force: bool,
+    /// With --all: recover even if the last push used a newer declaration or a newer version of grid
+    #[arg(long, conflicts_with = "service")]
+    older: bool,
     /// Wait up to TIME for a push to finish (10m if TIME is omitted)
     #[arg(long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = parse_wait)]
     wait: Option<Duration>,

@@ -61,11 +61,13 @@ pub(crate) fn recover<F: RecoveryFrontend>(
     directory: &BackupDirectory,
     recovery: &Recovery,
     wait: Option<Duration>,
+    allows_older: bool,
 ) -> Result<Recovered, F::Error> {
     let push_all = |frontend: &mut F, purpose, accepted| {
         let mut request = PushRequest {
             purpose,
             wait,
+            allows_older,
             deploy: DeployOptions {
                 recovers: true,
                 ..DeployOptions::default()

@@ -63,7 +63,13 @@ pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> 
     let ignore: &mut dyn FnMut(&Event) = &mut |_| {};
     let listener = context.ui.json.then_some(ignore);
     let terminal = &mut Terminal { context, listener };
-    let recovered = recover(terminal, &directory, &recovery, arguments.wait)?;
+    let recovered = recover(
+        terminal,
+        &directory,
+        &recovery,
+        arguments.wait,
+        arguments.older,
+    )?;
     conclude(context, recovered, &directory, passed_over)
 }
 
