@@ -22,7 +22,8 @@ const SERVER_COMMAND: &str =
 /// The images of further servers that support an application. A project builds them only to add settings.
 const SUPPORTING: &str = r"(?x) (?:^|/) (?:mongo(?:db)?|mssql|timescaledb(?:-ha)?|clickhouse|cassandra|couchdb|neo4j|influxdb|memcached
     |elasticsearch|opensearch|kibana|solr|meilisearch|typesense|rabbitmq|(?:cp-)?kafka|nats|eclipse-mosquitto
-    |minio|localstack|keycloak|grafana|prometheus|mailhog|mailpit|adminer|phpmyadmin|pgadmin4) (?:[/:@]|$)";
+    |minio|localstack|keycloak|grafana|prometheus|mailhog|mailpit|adminer|phpmyadmin|pgadmin4
+    |watchtower|cloudflared) (?:[/:@]|$)";
 
 #[derive(Default)]
 pub(crate) struct Stack {
@@ -143,13 +144,22 @@ pub(crate) fn web_candidates<'a>(root: &Project, compose: &'a Compose) -> Vec<&'
         let is_named = has_web_name(it) || has_project_name(root, it);
         it.is_local && !it.is_routed && !is_named && context(it).as_deref() != Some("")
     };
+    // Behind a proxy, a published image needs no port. The image of a server, with another command, is its worker.
+    let may_be_proxied = |it: &Service| {
+        let mut servers = compose.services.iter().filter(|other| may_serve(other));
+        build_of(it, compose).is_none()
+            && !it.image.has_match(SUPPORTING)
+            && (may_serve(it) || servers.all(|server| server.image != it.image))
+    };
     if all.iter().any(|service| is_project(service)) {
-        // A private tool must not be left as the only candidate beside a public server.
+        // A private tool must not be left as the only candidate beside a server.
         let is_open = all.iter().all(|it| !is_project(it) || may_be_tool(it));
-        let is_rival = |it: &Service| is_open && is_public(it) && (it.build.is_some() || !has_code);
-        all.retain(|service| is_project(service) || is_rival(service));
+        let is_rival = |it: &Service| {
+            may_be_proxied(it) || (is_public(it) && (it.build.is_some() || !has_code))
+        };
+        all.retain(|service| is_project(service) || (is_open && is_rival(service)));
     } else if all.iter().any(|service| may_serve(service)) {
-        all.retain(|service| may_serve(service));
+        all.retain(|service| may_serve(service) || (!has_code && may_be_proxied(service)));
     }
     let servers = all.iter().filter(|it| {
         is_public(it) || has_web_name(it) || (it.is_local && it.command_line().is_empty())

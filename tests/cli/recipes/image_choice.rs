@@ -247,6 +247,42 @@ fn a_tool_is_not_the_only_candidate_beside_a_public_server() {
 }
 
 #[test]
+fn a_tool_does_not_get_the_domain_beside_a_published_image_without_a_port() {
+    for (tool, file) in [
+        ("image: acme/tool, ports: ['127.0.0.1:81:80']", "README"),
+        ("image: adminer, ports: ['81:80']", "README"),
+        ("build: admin, ports: ['127.0.0.1:81:80']", "admin/a.py"),
+    ] {
+        let compose = format!("services:\n  shop: {{ image: acme/shop }}\n  tool: {{ {tool} }}");
+        let mut files = vec![("compose.yaml", compose.as_str()), (file, "")];
+        files.extend(
+            tool.starts_with("build")
+                .then_some(("admin/Dockerfile", SERVER)),
+        );
+        init(&files, &["add `--web-service NAME`", "!\nweb = "]);
+        let arguments = [&INIT[..], &["--web-service", "shop"]].concat();
+        init_in(
+            project(&files),
+            &arguments,
+            &files,
+            &["name = \"acme/shop\"", "\nweb = "],
+        );
+    }
+    for other in [
+        "image: acme/shop, command: consume",
+        "image: containrrr/watchtower",
+    ] {
+        let compose = format!(
+            "services:\n  shop: {{ image: acme/shop, ports: ['127.0.0.1:80:80'] }}\n  other: {{ {other} }}"
+        );
+        init(
+            &[("compose.yaml", &compose)],
+            &["name = \"acme/shop\"", "\nweb = "],
+        );
+    }
+}
+
+#[test]
 fn a_server_behind_a_proxy_keeps_the_domain_beside_its_worker() {
     for server in [
         "web: { build: . }",
