@@ -128,9 +128,8 @@ pub(crate) fn propose(
     let kamal = Kamal::read(&root);
     let placement = Placement::new(flags, kamal.as_ref());
     let Some(missing) = placement.missing_flags() else {
-        let draft = draft(&root, &placement, flags.recipe, answers).map_err(|problem| {
-            with_failures(format!("{problem} in the directory {directory}"), &root)
-        })?;
+        let draft = draft((directory, &root), &placement, flags.recipe, answers)
+            .map_err(|problem| with_failures(problem, &root))?;
         return Ok(draft.finish(mesh, &placement));
     };
     if has_flags {
@@ -158,7 +157,7 @@ fn with_failures(message: String, root: &Project) -> String {
 }
 
 fn draft(
-    root: &Project,
+    (directory, root): (&Utf8Path, &Project),
     placement: &Placement,
     chosen: Option<&str>,
     answers: &Answers,
@@ -169,7 +168,9 @@ fn draft(
     if let Some(name) = web_service
         && stack::web_candidates(root, &survey.compose).is_empty()
     {
-        return Err(format!("found no Compose service {name}"));
+        return Err(format!(
+            "found no Compose service {name} in the directory {directory}"
+        ));
     }
     let chosen = chosen.or(web_service.map(|_| "dockerfile"));
     let is_allowed = |name| chosen.is_none_or(|chosen| chosen == name);
@@ -217,11 +218,14 @@ fn draft(
             None => runs_code = false,
         }
     } else if let Some(name) = chosen {
-        return Err(format!("found no {name} project"));
+        return Err(format!(
+            "found no {name} project in the directory {directory}"
+        ));
     } else {
         example::declare(&survey, &mut draft);
     }
     reject_unused(answers, runs_code, &draft)?;
+    storage::check_answer(&survey)?;
     if runs_code {
         processes::report(&survey, &mut draft);
         health::declare(&survey, &mut draft);

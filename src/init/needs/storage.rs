@@ -11,6 +11,7 @@ use crate::init::questions::{NONE, Topic};
 use crate::init::survey::Survey;
 use crate::init::variables::Role;
 use crate::mesh::engine_option::Mount;
+use crate::mesh::persist::reserved_for;
 
 /// The limits of `persist`.
 const MAX_PATHS: usize = 64;
@@ -180,6 +181,29 @@ pub(crate) fn stated_volume<'a>(relative: &str, survey: &'a Survey) -> Option<&'
         .then_some(first.as_str())
 }
 
+/// Fails for a directory of the operator's that `persist` cannot have.
+pub(crate) fn check_answer(survey: &Survey) -> Result<(), String> {
+    let workdir = survey.stage().map_or("", |stage| &stage.workdir);
+    let project = &survey.project;
+    // A delivered link to a directory has no files below it.
+    let is_file = |path: &str| {
+        project.is_file(path) || (project.has(path) && project.files_in(path).next().is_none())
+    };
+    for directory in survey.answers.directories() {
+        let failed = |cause: &str| format!("`--persist` cannot keep {directory}, since {cause}");
+        let path = persistent_path(directory, survey).map_err(failed)?;
+        let own = Utf8Path::new(&path)
+            .strip_prefix(workdir)
+            .ok()
+            .filter(|own| own.is_relative());
+        let mut ancestors = own.into_iter().flat_map(Utf8Path::ancestors);
+        if let Some(file) = ancestors.find(|path| is_file(path.as_str())) {
+            return Err(failed(&format!("{file} is a file or a link")));
+        }
+    }
+    Ok(())
+}
+
 pub(crate) fn can_keep(directory: &str, survey: &Survey) -> bool {
     persistent_path(directory, survey).is_ok()
 }
@@ -195,12 +219,15 @@ fn persistent_path(directory: &str, survey: &Survey) -> Result<String, &'static 
             .map(|path| path.as_str()),
         None => Some(path.as_str()),
     };
+    let top = path.split('/').find(|part| !part.is_empty());
     if path.contains(['$', '~']) {
         Err("the project does not define its variable")
     } else if path.is_empty() || in_project.is_some_and(|path| survey.project.has_code_in(path)) {
         Err("it would hide later versions of the code")
     } else if path.len() > MAX_PATH_BYTES || !path.has_match(r"\A[\w ./@+\x80-\xff-]+\z") {
         Err("its name is not a plain path")
+    } else if top.is_some_and(|top| reserved_for("app", top).is_some()) {
+        Err("its name is reserved")
     } else {
         Ok(path)
     }

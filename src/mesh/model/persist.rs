@@ -22,6 +22,19 @@ impl fmt::Display for PersistentPath {
     }
 }
 
+/// The purpose for which grid reserves `name` in the directory of `service`.
+pub(crate) fn reserved_for(service: &str, name: &str) -> Option<&'static str> {
+    if name == "bindings" {
+        Some("the service's bindings")
+    } else if matches!(name.strip_prefix(service), Some(".env" | ".docker.env")) {
+        Some("the service's environment file")
+    } else if name.starts_with("grants.") {
+        Some("a provider's grant list")
+    } else {
+        None
+    }
+}
+
 /// Whether the name of a directory is usual for uploads, which two instances can share.
 pub(crate) fn suggests_uploads(path: &str) -> bool {
     let has_suffix = |suffix| Utf8Path::new(path).ends_with(suffix);

@@ -6,7 +6,7 @@ use super::service::Draft;
 use super::service_settings::span_of;
 use crate::mesh::corrections;
 use crate::mesh::diagnostics::span::{At, Problem};
-use crate::mesh::model::persist::PersistentPath;
+use crate::mesh::model::persist::{PersistentPath, reserved_for};
 use crate::mesh::model::{FileContent, FileMode, FilePath};
 use crate::types::{PathError, ReleasePath};
 
@@ -108,18 +108,7 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
 /// or `provides`.
 fn reserved(draft: &Draft<'_>, entry: &PersistentPath) -> Option<(String, String)> {
     let top = entry.path.as_str().split('/').next()?;
-    let subject = if top == "bindings" {
-        "the service's bindings"
-    } else if matches!(
-        top.strip_prefix(draft.service.name.as_str()),
-        Some(".env" | ".docker.env")
-    ) {
-        "the service's environment file"
-    } else if top.starts_with("grants.") {
-        "a provider's grant list"
-    } else {
-        return None;
-    };
+    let subject = reserved_for(draft.service.name.as_str(), top)?;
     let cause = format!("{top} is reserved for {subject}");
     Some((cause, "choose a different path".to_owned()))
 }

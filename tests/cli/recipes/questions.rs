@@ -222,6 +222,16 @@ fn an_answer_that_cannot_be_followed_writes_nothing() {
             "expected the name of a variable",
         ),
         (NODE, "--database-variable", "none", "expected the name"),
+        (NODE, "--database-variable", "PORT", "another variable"),
+        (NODE, "--persist", "bindings", "its name is reserved"),
+        (NODE, "--persist", "/var/data", "it is outside the project"),
+        (NODE, "--persist", "package.json", "package.json is a file"),
+        (
+            NODE,
+            "--persist",
+            "package.json/a",
+            "package.json is a file",
+        ),
         (NODE, "--web-command", "none", "expected the command line"),
         (NODE, "--migrate", "a\nb", "expected one line"),
         (

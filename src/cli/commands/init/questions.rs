@@ -77,6 +77,9 @@ fn record(answers: &mut Answers, topic: Topic, text: &str) -> Result<(), String>
     if topic == Topic::DatabaseVariable && (is_refusal || !is_variable_name(text)) {
         return Err("expected the name of a variable, like DATABASE_URL".to_owned());
     }
+    if topic == Topic::DatabaseVariable && text == "PORT" {
+        return Err("expected another variable than PORT, which has the server's port".to_owned());
+    }
     answers.set(topic, text);
     Ok(())
 }
