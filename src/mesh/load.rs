@@ -334,6 +334,7 @@ fn load_all(
             encryption: settings.encryption,
             unnamed_environment: environment
                 .and_then(|name| super::parse::environment::unnamed(name, &parsed.tables)),
+            kept_hosts: Default::default(),
         },
         held_by_default: machines.held_by_default,
         without_courier: machines.without_courier,

@@ -24,6 +24,7 @@ pub fn mesh(name: MeshName) -> Mesh {
         manages_sites: false,
         encryption: Encryption::Unset,
         unnamed_environment: None,
+        kept_hosts: Default::default(),
     }
 }
 

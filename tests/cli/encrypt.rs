@@ -50,18 +50,61 @@ fn public_traffic_is_refused_until_the_key_is_set_either_way() {
     }
 }
 
-#[test]
-fn a_rollback_that_waits_for_the_key_fails_and_names_it() {
+const LOOPBACK: &str = "host = '127.0.0.1', ";
+
+/// `app` on `m` runs its second version. The address of `n` is public unless `edits` change it.
+fn deployed(edits: &[(&str, &str)]) -> Bench {
     let bench = crate::support::one_service(
-        "consumes = ['db']\nenv.V = 'first'\n\
-         [nodes.n]\ncourier = 'local'\nroot = 'n'\naddress = 'data.invalid'\n[services.db]\nnode = 'n'\n\
+        "consumes.db.test_login = false\nfiles = [{ path = 'version', content = 'first' }]\n\
+         [nodes.n]\ncourier = 'local'\nroot = 'n'\naddress = 'data.invalid'\n[services.db]\nnodes = ['n']\n\
          provides = { kind = 'custom', host = '127.0.0.1', port = 1, template = 'list', load = ['true'], check = ['true'] }",
     );
     bench.file("list", "");
+    for (old, new) in edits {
+        bench.edit(old, new);
+    }
     bench.grid(&["push", "--all"]).exits(0);
     bench.edit("first", "second");
     bench.grid(&["push", "--all"]).exits(0);
-    bench.edit("host = '127.0.0.1', ", "");
+    bench
+}
+
+#[test]
+fn a_refused_address_stops_neither_a_new_account_nor_a_rollback() {
+    let private = [(LOOPBACK, ""), ("data.invalid", "localhost")];
+    for (edits, edit, host) in [
+        (&[][..], (LOOPBACK, ""), "127.0.0.1"),
+        (&private[..], ("localhost", "data.invalid"), "localhost"),
+    ] {
+        let bench = deployed(edits);
+        let read = |path: &str| bench.read(&format!("m/current/services/app/{path}"));
+        bench.edit(edit.0, edit.1);
+        bench.edit("second", "third");
+        for (push, code) in [("--behind", 4), ("--keep-versions", 0)] {
+            let leaked = read("bindings/db/password");
+            bench.grid(&["rotate", "db/app", "--cut", "--yes"]).exits(0);
+            bench.grid(&["push", push]).exits(code);
+            assert_ne!(read("bindings/db/password"), leaked);
+            assert_eq!(
+                [read("version"), read("bindings/db/host")],
+                ["second", host]
+            );
+        }
+        bench.grid(&["rollback", "app", "--yes"]).exits(0);
+        bench.grid(&["push", "--all"]).exits(4).prints(NOTE);
+        assert_eq!([read("version"), read("bindings/db/host")], ["first", host]);
+        bench.edit("[mesh]", "[mesh]\nencrypt = false");
+        bench.grid(&["push", "--all"]).exits(0);
+        assert_eq!(read("bindings/db/host"), "data.invalid");
+    }
+}
+
+#[test]
+fn a_rollback_that_waits_for_the_key_fails_and_names_it() {
+    // The server to which `app` is bound leaves.
+    let bench = deployed(&[("['n']", "['m', 'n']")]);
+    bench.edit("['m', 'n']", "['n']");
+    bench.edit(LOOPBACK, "");
     bench
         .grid(&["rollback", "app", "--yes"])
         .exits(4)

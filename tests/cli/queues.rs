@@ -118,3 +118,31 @@ fn an_edit_that_hides_keys_gets_a_warning() {
         bench.grid(&["plan"]).prints(message);
     }
 }
+
+#[test]
+fn a_refused_queue_stops_neither_a_new_account_nor_a_rollback() {
+    let bench = crate::support::one_service(
+        "consumes.queue = { client = 'rq', database = 1, test_login = false }\n\
+         files = [{ path = 'version', content = 'v1' }]\n\
+         [services.blog]\nnode = 'm'\nconsumes.queue = { client = 'rq', test_login = false }\n\
+         [services.queue]\nnode = 'm'\n\
+         provides = { kind = 'redis', host = '127.0.0.1', port = 1, via = ['true'] }",
+    );
+    let read = |path: &str| bench.read(&format!("m/current/services/app/{path}"));
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit("'v1'", "'v2'");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit("database = 1, ", "");
+    let leaked = read("bindings/queue/password");
+    bench
+        .grid(&["rotate", "queue/app", "--cut", "--yes"])
+        .exits(0);
+    bench.grid(&["push", "--keep-versions"]).exits(0);
+    assert_ne!(read("bindings/queue/password"), leaked);
+    bench.grid(&["rollback", "app"]).exits(0);
+    bench.grid(&["push", "--all"]).exits(4).prints(SHARED);
+    assert_eq!(
+        [read("version"), read("bindings/queue/database")],
+        ["v1", "1"]
+    );
+}

@@ -76,6 +76,8 @@ pub struct Mesh {
     pub(crate) manages_sites: bool,
     pub(crate) encryption: Encryption,
     pub(crate) unnamed_environment: Option<UnnamedEnvironment>,
+    /// By provider: the host that its consumers keep while a push refuses the declared one.
+    pub(crate) kept_hosts: BTreeMap<ServiceName, String>,
 }
 
 /// An environment whose file does not state `mesh.name`, and so has that of the base declaration.
@@ -196,6 +198,10 @@ impl Mesh {
     pub fn endpoint(&self, provider: &ServiceName) -> Option<Endpoint> {
         let service = self.services.get(provider)?;
         let provides = service.provides.as_ref()?;
+        if let Some(host) = self.kept_hosts.get(provider).cloned() {
+            let port = provides.port;
+            return Some(Endpoint { host, port });
+        }
         provides.declared_endpoint().or_else(|| {
             let node = self.nodes.get(service.nodes.first()?)?;
             Some(Endpoint {

@@ -11,6 +11,7 @@ use crate::data::{DataControl, DataError};
 use crate::mesh::Mesh;
 use crate::push::DeployOptions;
 use crate::push::inputs::Inputs;
+use crate::push::keeping::connections;
 use crate::push::progress::Progress;
 use crate::push::refusals::{Effect, Refusal};
 use crate::push::step::Description;
@@ -101,6 +102,13 @@ pub(in crate::push) fn review(
         }
     }
     state.edit_data(|records| records.edits = verdicts);
+    let mesh = reviewed.mesh.as_ref().unwrap_or(declared);
+    if let Some((mesh, refusals)) =
+        state.read(|state, store| connections::withhold(mesh, (state, store), &inputs.deploy))?
+    {
+        reviewed.mesh = Some(mesh);
+        reviewed.refusals.extend(refusals);
+    }
     Ok(reviewed)
 }
 

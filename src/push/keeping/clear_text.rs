@@ -1,6 +1,6 @@
 //! Refuses the connections without TLS to another machine's public address, until `encrypt` is set either way.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::refusals::{Effect, Refusal};
 use crate::compose::World;
@@ -8,38 +8,21 @@ use crate::mesh::links::Link;
 use crate::mesh::tunnel::{Encryption, is_public, runs_scripts, tunnel_address};
 use crate::mesh::{Mesh, Node};
 use crate::state::manifest::ServiceManifest;
+use crate::store::{Store, StoreError};
 use crate::types::text::short_list;
-use crate::types::{FindingKind, ServiceName};
+use crate::types::{Digest, FindingKind, ServiceName};
 
 pub(super) fn find(world: &World<'_>) -> Vec<Refusal> {
     let mesh = world.mesh;
-    if !matches!(mesh.encryption, Encryption::Unset) {
-        return Vec::new();
-    }
-    let public: Vec<_> = mesh
-        .nodes
-        .values()
-        .filter(|node| is_public(node.host()))
-        .collect();
     let mut found: Vec<((&ServiceName, Effect), BTreeSet<String>)> = Vec::new();
-    for link in mesh.links().iter().filter(|link| !link.has_tls) {
-        for to in public
-            .iter()
-            .filter(|node| link.hosts.contains(node.host()))
-        {
-            let text = format!("{} to {} ({})", link.client.name, link.server, to.host());
-            for from in mesh
-                .machines_of(link.client)
-                .filter(|node| node.host() != to.host())
-            {
-                let verdict = judge(world, link, from, to);
-                match found.iter_mut().find(|(other, _)| *other == verdict) {
-                    Some((_, texts)) => _ = texts.insert(text.clone()),
-                    None => found.push((verdict, [text.clone()].into())),
-                }
-            }
+    for_each_connection(mesh, |link, from, to| {
+        let text = format!("{} to {} ({})", link.client.name, link.server, to.host());
+        let verdict = judge(world, link, from, to);
+        match found.iter_mut().find(|(other, _)| *other == verdict) {
+            Some((_, texts)) => _ = texts.insert(text),
+            None => found.push((verdict, [text].into())),
         }
-    }
+    });
     let refusal = |((service, effect), texts): ((&ServiceName, Effect), BTreeSet<String>)| {
         Refusal {
             service: service.clone(),
@@ -59,6 +42,72 @@ pub(super) fn find(world: &World<'_>) -> Vec<Refusal> {
         }
     };
     found.into_iter().map(refusal).collect()
+}
+
+/// The hosts that consumers were told, for each provider whose new address is refused.
+pub(super) fn former_hosts(
+    world: &World<'_>,
+    store: &mut dyn Store,
+) -> Result<BTreeMap<ServiceName, String>, StoreError> {
+    let mut told = BTreeMap::<&ServiceName, Digest>::new();
+    let mut exposed = BTreeSet::<&ServiceName>::new();
+    for_each_connection(world.mesh, |link, from, to| {
+        match judge(world, link, from, to) {
+            (_, Effect::Freezes) => {
+                told.extend(told_host(world, link, from).map(|host| (link.server, host)))
+            }
+            (_, Effect::Delivers) if link.has_binding => _ = exposed.insert(link.server),
+            _ => {}
+        }
+    });
+    // A consumer that has the public address must not lose it.
+    told.retain(|provider, _| !exposed.contains(provider));
+    let mut hosts = BTreeMap::new();
+    for (provider, digest) in told {
+        if let Some(host) = store.content(&digest)? {
+            hosts.insert(
+                provider.clone(),
+                String::from_utf8_lossy(&host).into_owned(),
+            );
+        }
+    }
+    Ok(hosts)
+}
+
+/// The digest of the host in the binding on `from`. `None` if its server is to leave.
+fn told_host(world: &World<'_>, link: &Link<'_>, from: &Node) -> Option<Digest> {
+    let (client, server) = (&link.client.name, link.server);
+    let held = world.machine(&from.name).holds_composed(client)?;
+    let machines = &world.mesh.services.get(server)?.nodes;
+    let stays = held.bindings.get(server)?.nodes.is_subset(machines);
+    let path = format!("services/{client}/bindings/{server}/host");
+    let file = held.files.iter().find(|file| file.path.as_str() == path)?;
+    stays.then_some(file.sha256)
+}
+
+/// Calls `visit` with the two machines of each connection that needs a decision.
+fn for_each_connection<'a>(mesh: &'a Mesh, mut visit: impl FnMut(&Link<'a>, &Node, &Node)) {
+    if !matches!(mesh.encryption, Encryption::Unset) {
+        return;
+    }
+    let public: Vec<_> = mesh
+        .nodes
+        .values()
+        .filter(|node| is_public(node.host()))
+        .collect();
+    for link in mesh.links().iter().filter(|link| !link.has_tls) {
+        for to in public
+            .iter()
+            .filter(|node| link.hosts.contains(node.host()))
+        {
+            for from in mesh
+                .machines_of(link.client)
+                .filter(|node| node.host() != to.host())
+            {
+                visit(link, from, to);
+            }
+        }
+    }
 }
 
 /// The service whose change brings the connection, or the client of one that is deployed.

@@ -4,6 +4,7 @@
 //! neither start nor move them, and still give them current accounts and secrets.
 
 mod clear_text;
+pub(super) mod connections;
 mod declared_faults;
 mod deployed_mesh;
 mod document_root;

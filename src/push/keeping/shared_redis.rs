@@ -93,6 +93,25 @@ pub(super) fn shared_queues(world: &World<'_>, recovers: bool) -> Vec<Refusal> {
     refusals
 }
 
+/// Gives each consumer that an edit would move into another application's queue its deployed options in `mesh`.
+pub(super) fn keep_queues(world: &World<'_>, mesh: &mut Mesh) {
+    for refusal in shared_queues(world, false) {
+        let service = mesh.services.get_mut(&refusal.service);
+        let Some(service) = service.filter(|_| refusal.effect == Effect::Freezes) else {
+            continue;
+        };
+        for (provider, consumption) in &mut service.consumes {
+            let mut instances = world.bound_to(provider);
+            let held = instances.find(|(name, _)| **name == refusal.service);
+            if let Some(bound) = held.and_then(|(_, held)| held.bindings.get(provider))
+                && queue_of(&consumption.wants).is_some()
+            {
+                consumption.wants = bound.wants.clone();
+            }
+        }
+    }
+}
+
 /// The effect that keeps `service` out of `queue`.
 fn effect_on(
     world: &World<'_>,
