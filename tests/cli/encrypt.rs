@@ -100,6 +100,19 @@ fn a_refused_address_stops_neither_a_new_account_nor_a_rollback() {
 }
 
 #[test]
+fn a_rolled_back_service_starts_on_no_refused_machine() {
+    let bench = deployed(&[(LOOPBACK, ""), ("node = \"m\"", "node = 'n'")]);
+    bench.edit("node = 'n'", "nodes = ['m', 'n']");
+    bench.grid(&["rollback", "app", "--yes"]).exits(0);
+    bench.grid(&["push", "--all"]).exits(4).prints(NOTE);
+    assert_eq!(bench.read("n/current/services/app/version"), "first");
+    assert!(!bench.path("m/current/services/app").exists());
+    bench.edit("[mesh]", "[mesh]\nencrypt = false");
+    bench.grid(&["push", "--all"]).exits(0);
+    assert_eq!(bench.read("m/current/services/app/version"), "first");
+}
+
+#[test]
 fn a_rollback_that_waits_for_the_key_fails_and_names_it() {
     // The server to which `app` is bound leaves.
     let bench = deployed(&[("['n']", "['m', 'n']")]);

@@ -3,7 +3,7 @@
 //! They are no part of a version. Left in, they would freeze their service, and so stop its rollbacks and new accounts.
 
 use super::refusals::{Effect, Refusal};
-use super::{clear_text, shared_redis};
+use super::{clear_text, deployed_mesh, shared_redis};
 use crate::compose::World;
 use crate::mesh::Mesh;
 use crate::push::DeployOptions;
@@ -27,6 +27,15 @@ pub(in crate::push) fn withhold(
     let mut mesh = declared.clone();
     mesh.kept_hosts = clear_text::former_hosts(&world, store)?;
     shared_redis::keep_queues(&world, &mut mesh);
+    for refusal in &refusals {
+        // Keeping the version does not apply to a rollback, which would follow the declared machines.
+        let stored = state.deployments.services.get(&refusal.service);
+        let is_rolled_back = deploy.scope.rolls_back(&refusal.service)
+            || stored.is_some_and(|stored| stored.rollback.is_some());
+        if is_rolled_back && refusal.effect == Effect::KeepsVersion {
+            deployed_mesh::keep_machines(&mut mesh, &refusal.service, state);
+        }
+    }
     let remaining = find(&state.world(&mesh));
     refusals.retain(|refusal| {
         let mut others = remaining.iter();

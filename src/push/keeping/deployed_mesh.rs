@@ -11,17 +11,11 @@ use crate::types::{NodeName, ServiceName};
 
 /// The instances of a service on declared machines, including those of a send with an unknown result.
 type Instances<'a> = [(&'a NodeName, &'a ServiceManifest)];
+type ByService<'a> = BTreeMap<&'a ServiceName, Vec<(&'a NodeName, &'a ServiceManifest)>>;
 
 pub(super) fn of(keeping: &Keeping<'_>, state: &State) -> Mesh {
     let mut mesh = keeping.declared.clone();
-    let mut all = BTreeMap::<&ServiceName, Vec<_>>::new();
-    for (node, machine) in &state.fleet {
-        if mesh.nodes.contains_key(node) {
-            for (name, held) in machine.possible() {
-                all.entry(name).or_default().push((node, held));
-            }
-        }
-    }
+    let all = all_instances(keeping.declared, state);
     let instances = |name: &ServiceName| all.get(name).map_or(&[][..], Vec::as_slice);
     for (name, kept) in &keeping.services {
         let Some(service) = mesh.services.get_mut(name) else {
@@ -41,21 +35,49 @@ pub(super) fn of(keeping: &Keeping<'_>, state: &State) -> Mesh {
         restore(service, kept, instances(name));
     }
     for name in keeping.services.keys() {
-        let route = route_of(name);
-        let balancers = route.map(|route| match mesh.services.get(&route) {
-            Some(declared) => declared.nodes.clone(),
-            None => nodes_of(instances(&route)),
-        });
-        if let Some((service, balancers)) = mesh.services.get_mut(name).zip(balancers)
-            && service.application.web.is_some()
-        {
-            service.has_local_balancer = balancers.len() == 1 && balancers == service.nodes;
-        }
+        find_local_balancer(&mut mesh, name, &all);
     }
     if !keeping.scope.is_everything() {
         drop_new_machines(&mut mesh, state);
     }
     mesh
+}
+
+/// Gives `name` and its route their deployed machines, if they have any.
+pub(super) fn keep_machines(mesh: &mut Mesh, name: &ServiceName, state: &State) {
+    let all = all_instances(mesh, state);
+    let route = route_of(name).filter(|route| mesh.route(route).is_some());
+    for name in route.iter().chain([name]) {
+        if let Some((service, instances)) = mesh.services.get_mut(name).zip(all.get(name)) {
+            let deployed = placement(service, instances, state);
+            place(service, deployed, instances);
+        }
+    }
+    find_local_balancer(mesh, name, &all);
+}
+
+fn all_instances<'a>(mesh: &Mesh, state: &'a State) -> ByService<'a> {
+    let mut all = ByService::new();
+    for (node, machine) in &state.fleet {
+        if mesh.nodes.contains_key(node) {
+            for (name, held) in machine.possible() {
+                all.entry(name).or_default().push((node, held));
+            }
+        }
+    }
+    all
+}
+
+fn find_local_balancer(mesh: &mut Mesh, name: &ServiceName, all: &ByService<'_>) {
+    let balancers = route_of(name).map(|route| match mesh.services.get(&route) {
+        Some(declared) => declared.nodes.clone(),
+        None => nodes_of(all.get(&route).map_or(&[][..], Vec::as_slice)),
+    });
+    if let Some((service, balancers)) = mesh.services.get_mut(name).zip(balancers)
+        && service.application.web.is_some()
+    {
+        service.has_local_balancer = balancers.len() == 1 && balancers == service.nodes;
+    }
 }
 
 fn nodes_of(instances: &Instances<'_>) -> BTreeSet<NodeName> {
