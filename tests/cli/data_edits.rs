@@ -90,9 +90,36 @@ fn rotations_and_rollbacks_arrive_without_the_edit_that_waits() {
 }
 
 #[test]
-fn a_recovery_during_the_wait_names_the_edit_that_brings_the_files_back() {
-    let bench = waiting();
+fn a_recovery_during_the_wait_restores_the_deployed_version_and_its_files() {
+    for lost in [&["m"][..], &["m", ".grid"]] {
+        let bench = waiting();
+        bench.grid(&["backup", "--all", "backups"]).exits(0);
+        for directory in lost {
+            std::fs::remove_dir_all(bench.path(directory)).unwrap();
+        }
+        bench
+            .grid(&["restore", "--all", "backups", "--yes"])
+            .exits(0)
+            .prints("keeps its deployed version");
+        assert_runs(&bench, "v2");
+        bench
+            .grid(&["push", "--behind"])
+            .exits(4)
+            .prints("m has uploads/photo");
+        assert_runs(&bench, "v2");
+        bench.edit("['media/']", "['media/', 'uploads/']");
+        bench.grid(&["push", "--behind"]).exits(0);
+        assert_runs(&bench, "v3");
+    }
+}
+
+#[test]
+fn a_recovery_names_the_path_that_an_unpushed_edit_drops() {
+    let bench = deployed("['uploads/']");
+    bench.file(&of_app("uploads/photo"), "mine");
     bench.grid(&["backup", "--all", "backups"]).exits(0);
+    bench.edit("['uploads/']", "['media/']");
+    bench.edit("'v2'", "'v3'");
     std::fs::remove_dir_all(bench.path("m")).unwrap();
     let recover = || bench.grid(&["restore", "--all", "backups", "--yes"]);
     recover().exits(4).prints("add it to `persist`");

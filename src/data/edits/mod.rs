@@ -10,4 +10,6 @@ mod withholding;
 
 pub(crate) use self::detection::{Suspect, find, is_declared};
 pub(crate) use self::paths::{DeployedPaths, is_within};
-pub(crate) use self::withholding::{with_deployed_paths, with_deployed_providers, withhold};
+pub(crate) use self::withholding::{
+    add_waiting_paths, with_deployed_paths, with_deployed_providers, withhold,
+};

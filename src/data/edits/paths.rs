@@ -26,16 +26,20 @@ pub(super) fn merged<'a>(paths: impl Iterator<Item = &'a PersistentPath>) -> Vec
     merged
 }
 
+pub(super) fn parse_path(text: &str) -> Option<PersistentPath> {
+    let directory = text.strip_suffix('/');
+    Some(PersistentPath {
+        path: ReleasePath::new(directory.unwrap_or(text)).ok()?,
+        is_directory: directory.is_some(),
+    })
+}
+
 fn parse(list: &[u8]) -> Vec<PersistentPath> {
-    let parse_path = |text: &String| {
-        let directory = text.strip_suffix('/');
-        Some(PersistentPath {
-            path: ReleasePath::new(directory.unwrap_or(text)).ok()?,
-            is_directory: directory.is_some(),
-        })
-    };
     let declared = persist::as_declared(&String::from_utf8_lossy(list));
-    declared.iter().filter_map(parse_path).collect()
+    declared
+        .iter()
+        .filter_map(|text| parse_path(text))
+        .collect()
 }
 
 /// By service and machine. The paths of an unsettled send count too.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::detection::{deployed_name, find, instances};
-use super::paths::{DeployedPaths, merged};
+use super::paths::{DeployedPaths, merged, parse_path};
 use crate::kinds::ExecOptions;
 use crate::mesh::persist::PersistentPath;
 use crate::mesh::{Consumption, Mesh, Provides, Service};
-use crate::state::edits::{Database, Edit};
+use crate::state::edits::{Database, Edit, EditRecord};
 use crate::state::sent::Fleet;
 use crate::store::{Store, StoreError};
 use crate::types::{NodeName, ServiceName, is_loopback};
@@ -45,6 +45,18 @@ pub(crate) fn withhold<'a>(
         }
     }
     Ok(withheld)
+}
+
+/// Puts back the paths whose removal waits. After the loss of a machine, only `records` still have them.
+pub(crate) fn add_waiting_paths(mesh: &mut Mesh, records: &[EditRecord]) {
+    for record in records.iter().filter(|record| record.waits()) {
+        if let Edit::Path { path, .. } = &record.edit
+            && let Some(service) = mesh.services.get_mut(&record.service)
+        {
+            let path = parse_path(path);
+            service.persist = merged(service.persist.iter().chain(&path));
+        }
+    }
 }
 
 /// The declared paths of `service` together with the deployed ones.

@@ -50,13 +50,17 @@ pub(in crate::push) fn review(
 ) -> Result<Reviewed, StoreError> {
     let (declared, mut reviewed) = (inputs.mesh, Reviewed::default());
     let paths = state.read(|state, store| DeployedPaths::load(declared, state, store))?;
-    let suspects = edits::find(declared, state, &paths);
+    let mut suspects = edits::find(declared, state, &paths);
+    let mut verdicts = standing_waits(inputs, state);
+    suspects.retain(|suspect| {
+        let mut records = verdicts.iter();
+        !records.any(|record| record.service == suspect.service && record.edit == suspect.edit)
+    });
     let mut review = Review {
         inputs,
         state,
         progress,
     };
-    let mut verdicts = Vec::new();
     for suspect in suspects {
         let (name, edit) = (&suspect.service, &suspect.edit);
         let stored = review.state.deployments.data.verdict(name, edit).cloned();
@@ -79,7 +83,8 @@ pub(in crate::push) fn review(
     let withheld: Vec<_> = withheld.collect();
     reviewed.mesh = state
         .read(|state, store| edits::withhold(declared, (&state.fleet, store), &paths, withheld))?;
-    if let Some(mesh) = &reviewed.mesh {
+    if let Some(mesh) = &mut reviewed.mesh {
+        edits::add_waiting_paths(mesh, &verdicts);
         let waiting = verdicts
             .iter()
             .filter(|record| record.waits() && record.edit.concerns_version());
@@ -110,6 +115,28 @@ pub(in crate::push) fn review(
         reviewed.refusals.extend(refusals);
     }
     Ok(reviewed)
+}
+
+/// The waits of `persist` that a recovery takes over. A lost machine has neither the files nor the former list.
+fn standing_waits(inputs: &Inputs<'_>, state: &State) -> Vec<EditRecord> {
+    let mut standing = Vec::new();
+    for record in state
+        .deployments
+        .data
+        .edits
+        .iter()
+        .filter(|_| inputs.deploy.recovers)
+    {
+        if let (Edit::Path { .. }, Verdict::Waits(message)) = (&record.edit, &record.verdict)
+            && let Some(service) = inputs.mesh.services.get(&record.service)
+            && !service.nodes.is_empty()
+            && edits::is_declared(service, &record.edit)
+        {
+            inputs.note_once(FindingKind::Data.warning(message).of(&record.service));
+            standing.push(record.clone());
+        }
+    }
+    standing
 }
 
 /// It has no message, because the wait is reported as a problem with data.

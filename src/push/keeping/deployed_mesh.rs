@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::refusals::Refusal;
 use super::{Keeping, KeptService};
 use crate::compose::replacements::domains::route_of;
 use crate::mesh::{Mesh, Service};
 use crate::state::manifest::ServiceManifest;
 use crate::store::State;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{FindingKind, NodeName, ServiceName};
 
 /// The instances of a service on declared machines, including those of a send with an unknown result.
 type Instances<'a> = [(&'a NodeName, &'a ServiceManifest)];
@@ -21,6 +22,10 @@ pub(super) fn of(keeping: &Keeping<'_>, state: &State) -> Mesh {
         let Some(service) = mesh.services.get_mut(name) else {
             continue;
         };
+        if instances(name).is_empty() && is_recovered(keeping, name, kept) {
+            service.image_source = None;
+            continue;
+        }
         let (deployed, is_rollback) = (
             placement(service, instances(name), state),
             keeping.scope.rolls_back(name),
@@ -41,6 +46,19 @@ pub(super) fn of(keeping: &Keeping<'_>, state: &State) -> Mesh {
         drop_new_machines(&mut mesh, state);
     }
     mesh
+}
+
+/// Whether a recovery starts the stored version of a service that only waits for an edit of data.
+fn is_recovered(keeping: &Keeping<'_>, name: &ServiceName, kept: &KeptService) -> bool {
+    let refusals = keeping.refusals.iter();
+    let is_wait =
+        |refusal: &Refusal| matches!(refusal.kind, FindingKind::Data | FindingKind::General);
+    keeping.recovers
+        && !kept.candidates.is_empty()
+        && refusals.clone().any(is_wait)
+        && refusals
+            .filter(|refusal| refusal.service == *name)
+            .all(is_wait)
 }
 
 /// Gives `name` and its route their deployed machines, if they have any.

@@ -9,6 +9,7 @@ use super::refusals::Effect;
 use super::{Keeping, KeepingProgress};
 use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
+use crate::data::problems::DataState;
 use crate::push::PushOptions;
 use crate::push::report::Report;
 use crate::push::report::problems::{OpenProblem, ProblemKind};
@@ -93,7 +94,10 @@ impl Keeping<'_> {
     /// Whether `problem` concerns a change that the push was to deliver.
     pub fn answers_for(&self, problem: &OpenProblem, report: &Report) -> bool {
         if self.scope.is_everything() {
-            return true;
+            // A recovery is complete once the service runs without the edit.
+            let is_withheld =
+                problem.state == Some(DataState::Withheld) && problem.data_node.is_some();
+            return !(self.recovers && is_withheld);
         }
         match (problem.kind, &problem.service) {
             (ProblemKind::Halted | ProblemKind::Unfinished, Some(name)) => {

@@ -172,9 +172,18 @@ impl Machine<'_> {
             None => {
                 let mut stored = kept.candidates.iter().rev();
                 let stable = world.deployments.services.get(name).map(|one| one.stable);
-                let id = stable.unwrap_or(kept.pinned.as_ref().map(|version| version.id));
+                // The first push of a recovery has forgotten the lost releases.
+                let is_lost = self.keeping.recovers && !kept.holders.contains(node);
+                let last = if is_lost {
+                    kept.candidates.last()
+                } else {
+                    kept.pinned.as_ref()
+                };
+                let id = stable.unwrap_or(last.map(|version| version.id));
                 let version = stored.find(|version| Some(version.id) == id);
-                let version = version.filter(|_| kept.holders.contains(node)).cloned();
+                let version = version
+                    .filter(|_| is_lost || kept.holders.contains(node))
+                    .cloned();
                 Ok(Some(
                     version.map_or(Restriction::Frozen, Restriction::HeldVersion),
                 ))
