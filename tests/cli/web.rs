@@ -371,6 +371,31 @@ fn a_path_without_the_access_rules_of_its_parent_is_refused() {
 }
 
 #[test]
+fn a_parents_limit_on_abuse_refuses_no_route() {
+    for (rule, is_refused) in [
+        ("deny if { req.hdr(user-agent) -i -m sub bot }", false),
+        ("deny if METH_TRACE || { method TRACK }", false),
+        ("deny if METH_POST { hdr_val(content-length) gt 9 }", false),
+        ("silent-drop if { sc_http_req_rate(0) gt 100 }", false),
+        ("deny if METH_POST", true),
+        ("deny if { method TRACE DELETE }", true),
+        ("deny if { hdr(Host) internal.a.example }", true),
+        ("deny if !{ req.hdr(user-agent) staff }", true),
+        ("deny unless { req.hdr(user-agent) staff }", true),
+        ("deny if METH_TRACE || { src 192.0.2.1 }", true),
+        ("deny if { hdr_sub(accept) html } !LOCALHOST", true),
+        ("auth if { hdr_sub(accept) html }", true),
+    ] {
+        let bench = declare_paths(
+            &format!("domains = ['a.example'], https = false, haproxy = ['http-request {rule}']"),
+            "under = 'app'\npaths = ['/cart']",
+        );
+        let check = bench.grid(&["check"]);
+        check.exits(if is_refused { 3 } else { 0 });
+    }
+}
+
+#[test]
 fn a_rule_that_admits_a_claimed_address_gets_a_warning() {
     let any = "req.hdr_ip(x-forwarded-for)";
     let proxies = "'10.0.0.0/8'";

@@ -46,6 +46,22 @@ impl Term<'_> {
         fetches.all(|fetch| is_method(fetch) || is_path(fetch) || reads_usual_header(fetch))
     }
 
+    /// Whether the term holds only for requests that any visitor can avoid, such as too many or too large ones.
+    fn marks_abuse(&self) -> bool {
+        let is_sign = |test: &Vec<&str>| match test.as_slice() {
+            ["METH_TRACE" | "METH_CONNECT" | "HTTP_1.0"] => true,
+            ["method", methods @ ..] => methods
+                .iter()
+                .all(|method| ["TRACE", "TRACK", "CONNECT"].contains(method)),
+            [fetch, ..] => {
+                let is_host = fetch.to_ascii_lowercase().contains("(host");
+                measures_traffic(fetch) || (reads_usual_header(fetch) && !is_host)
+            }
+            [] => false,
+        };
+        !self.is_negated && self.tests.iter().all(is_sign)
+    }
+
     /// Whether the term's tests match only literal paths that are not below `prefixes`.
     fn tests_other_paths(&self, prefixes: &[String]) -> bool {
         self.tests.iter().all(|test| match test.as_slice() {
@@ -64,6 +80,13 @@ fn is_other_path(word: &str, prefixes: &[String]) -> bool {
         prefix.starts_with(path.as_str()) || path.starts_with(prefix.as_str())
     };
     path.starts_with('/') && !path.contains(['"', '\'', '\\']) && !prefixes.iter().any(overlaps)
+}
+
+fn measures_traffic(fetch: &str) -> bool {
+    let name = fetch.split(['(', ',']).next().unwrap_or_default();
+    ["_rate", "_conn_cur", ".body_size", ".body_len"]
+        .iter()
+        .any(|end| name.ends_with(end))
 }
 
 fn reads_usual_header(fetch: &str) -> bool {
@@ -95,7 +118,8 @@ impl Route {
         let inherited = self.under.iter().flat_map(|under| {
             rules(&under.parent).filter(move |rule| !rule.spares(&under.prefixes))
         });
-        let mut expected = inherited.filter(|rule| rule.allows() || rule.refuses());
+        let mut expected =
+            inherited.filter(|rule| rule.allows() || (rule.refuses() && !rule.only_limits_abuse()));
         !own.iter().any(decides_access) && expected.any(|rule| !own.contains(&rule))
     }
 
@@ -192,6 +216,16 @@ impl<'a> Rule<'a> {
         } else {
             alternatives.all(|terms| terms.iter().any(excludes))
         }
+    }
+
+    /// Whether the rule hides no page from anyone. A rule that exempts some visitors may do so.
+    fn only_limits_abuse(&self) -> bool {
+        let is_limit = |terms: &Vec<Term<'_>>| {
+            let concerns_all = |term: &Term<'_>| term.marks_abuse() || term.is_open_to_all();
+            terms.iter().any(Term::marks_abuse) && terms.iter().all(concerns_all)
+        };
+        let asks_password = self.action.contains(&"auth");
+        !self.is_unless && !asks_password && self.alternatives.iter().all(is_limit)
     }
 
     fn is_unconditional(&self) -> bool {
