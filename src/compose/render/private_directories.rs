@@ -24,7 +24,10 @@ impl Composer {
         let versions = |name: &ServiceName| self.possible_versions(world, node, name);
         let is_private = |name: &&ServiceName| {
             let own = versions(name);
-            if own.is_empty() || !own.iter().all(|version| has_one_reader(version)) {
+            let may_close = |version: &Arc<Version>| {
+                has_one_reader(version) && !is_served_outside_run(world, name, version)
+            };
+            if own.is_empty() || !own.iter().all(may_close) {
                 return false;
             }
             let paths = Paths::of(node, name);
@@ -106,7 +109,8 @@ fn has_one_reader(version: &Version) -> bool {
     let Some(application) = &definition.application else {
         return false;
     };
-    let Some(user) = &application.user else {
+    // A server that starts as root usually has workers of another user.
+    let Some(user) = application.user.as_ref().filter(|user| *user != "root") else {
         return false;
     };
     let files = definition.files.iter();
@@ -123,6 +127,21 @@ fn has_one_reader(version: &Version) -> bool {
         && application.image.is_none()
         && accounts.all(|account| account == user)
         && !directives.any(changes_user)
+}
+
+/// Whether `web.process` is `false`. The version alone does not tell that from an unset key.
+fn is_served_outside_run(world: &World<'_>, name: &ServiceName, version: &Version) -> bool {
+    let Some(application) = &version.definition.application else {
+        return false;
+    };
+    let processes = application.run.values();
+    let mut sockets = processes.filter_map(|process| process.socket.as_deref());
+    application.web.as_ref().is_some_and(|web| {
+        let has_port = |socket: &str| socket.rsplit(':').next() == Some(&web.port.to_string());
+        web.process.is_none()
+            && !sockets.any(has_port)
+            && (world.mesh.routes()).any(|route| route.service == *name && !route.infers_process)
+    })
 }
 
 /// The spellings of the paths of a service's directory and data.
@@ -210,6 +229,24 @@ mod tests {
         }
         assert!(!is_private("user = 'shop'\nrun.web = ['serve']", "", ""));
         assert!(!is_private(&APP.replace("user = 'shop'", ""), "", ""));
+    }
+
+    #[test]
+    fn directory_stays_open_if_its_user_may_not_be_the_servers() {
+        assert!(!is_private(&APP.replace("'shop'", "'root'"), "", ""));
+        for (run, web, is_own) in [
+            ("run.work = ['work']", "process = false, port = 8000", false),
+            ("run = { a = ['a'], b = ['b'] }", "port = 8000", true),
+            (
+                "run.a = { command = ['a'], socket = '8000' }",
+                "process = 'a'",
+                true,
+            ),
+        ] {
+            let app = APP.replace("run.web = ['serve']", run);
+            let app = app.replace("https =", &format!("{web}, https ="));
+            assert_eq!(is_private(&app, "", ""), is_own, "{app}");
+        }
     }
 
     #[test]
