@@ -187,6 +187,31 @@ fn logs_hidden_directories_and_the_files_of_commands_stop_no_version() {
 }
 
 #[test]
+fn the_output_of_a_providers_load_stops_no_version() {
+    let bench = one_service(
+        "files = [{ path = '.', source = 'app/' }]
+        [services.app.provides]
+        kind = 'custom'
+        host = '127.0.0.1'
+        port = 7000
+        template = 'list'
+        load = ['sh', '-c', 'cat >users']
+        check = ['cmp', '-', 'users']
+        [services.client]
+        node = 'm'
+        consumes = ['app']",
+    );
+    bench.file("list", "{% for a in accounts %}{{ a.sha256 }}{% endfor %}");
+    push(&bench, "1").exits(0);
+    push(&bench, "2").exits(0);
+    bench.grid(&["rotate", "app/client", "--yes"]).exits(0);
+    push(&bench, "2").exits(0);
+    write(&bench, "state");
+    let line = printed_line(&push(&bench, "3").exits(4));
+    assert_eq!(line, r#"persist = ["state"]"#);
+}
+
+#[test]
 fn a_rotation_carries_the_files_into_its_build_also_during_the_wait() {
     let bench = deployed(BUILT);
     let mut paths = vec!["uploads/a", "out/b", "state.json"];

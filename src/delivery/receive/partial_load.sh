@@ -11,6 +11,13 @@ record_failed_account() {
 }
 # Runs the load script on $list. After a partial load, the file failed.$svc has the users.
 run_load() {
+	local status=0
+	begin_command "$current"
+	run_load_script || status=1
+	end_command "$current"
+	return $status
+}
+run_load_script() {
 	[ ! -f "$scratch/reported" ] && ! is_partly_loaded || rm -f "$scratch/reported" "$scratch/failed.$svc"
 	announce load "$svc" "$svc_load_timeout"
 	run_script "$list_commands/load" "$svc_load_timeout" "$workdir" "$list" && return

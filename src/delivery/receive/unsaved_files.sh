@@ -86,14 +86,17 @@ refuse_data_loss() { refuse_directory_loss && refuse_container_loss; }
 # The running version may have written its first file during a build.
 refuse_late_data_loss() { { [ -z "$is_slow" ] || refuse_directory_loss; } && refuse_late_container_loss; }
 
-# The output of a later `apply`, and of the start that it causes, stops no version, just like that of the first.
-begin_later_apply() {
-	{ [ "$1" != "$new" ] || ! has "$fresh_services" "$svc"; } && locate_directory "$releases/$1" || return 0
+# The output of a command that runs in release $1 stops no version, since the command runs for that version too.
+begin_command() {
+	locate_directory "$releases/$1" || return 0
 	list_directory "$directory"
 	[ -z "$entries" ] || print_application_stamps >"$scratch/stamps.$svc" || rm -f "$scratch/stamps.$svc"
 }
-end_later_apply() {
+end_command() {
 	[ -f "$scratch/stamps.$svc" ] && locate_directory "$releases/$1" || return 0
 	record_command_files "$(cat "$scratch/stamps.$svc")"
 	rm -f "$scratch/stamps.$svc"
 }
+# The output of the first `apply` belongs to the deployment (written_files.sh).
+begin_later_apply() { { [ "$1" = "$new" ] && has "$fresh_services" "$svc"; } || begin_command "$1"; }
+end_later_apply() { end_command "$1"; }
