@@ -2,7 +2,8 @@
 # Warns of the files that a service has written in its directory, outside `persist` and `caches`.
 #
 # Needs: BASICS, CACHES, SERVICE_DIRECTORY, $root
-# Provides: is_disposable, is_incidental, print_entries, summarize_unsaved, print_stray_data, print_unsaved_warning
+# Provides: is_disposable, is_incidental, is_placeholder, print_entries, summarize_unsaved, print_stray_data,
+#   print_unsaved_warning
 
 # Whether the file $1 needs no entry in `persist`: a log, bytecode, or the journal of a database.
 is_disposable() {
@@ -14,6 +15,10 @@ is_disposable() {
 }
 # Whether the file $1 stops neither a deploy nor a backup, unless it is a database.
 is_incidental() { case /$1 in */.*/*) ;; *) is_disposable "$1" ;; esac }
+# Whether the file $1 may exist only so that its directory does.
+is_placeholder() {
+	case /$1 in */.git* | */.keep | */.htaccess | */README* | */delete.me | */empty) ;; *) return 1 ;; esac
+}
 # Prints the paths of the selected directory that belong to the deployment, other than placeholders.
 print_deployed_paths() {
 	local path delivered paths
@@ -22,9 +27,7 @@ print_deployed_paths() {
 		for path in $delivered; do case $path in "services/$svc/"*) say "${path#services/"$svc"/}" ;; esac done
 		cut -b2- "$record.files"
 	)
-	for path in $paths; do
-		case /$path in */.git* | */.keep | */.htaccess | */README* | */delete.me | */empty) ;; *) say "$path" ;; esac
-	done
+	for path in $paths; do is_placeholder "$path" || say "$path"; done
 }
 # Prints the paths that an entry of `persist` must not contain: code, templates, and the paths that other keys name.
 print_fixed_paths() {

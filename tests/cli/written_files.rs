@@ -238,6 +238,34 @@ fn a_rotation_carries_the_files_into_its_build_also_during_the_wait() {
 }
 
 #[test]
+fn a_directory_with_only_a_placeholder_is_carried_as_a_whole() {
+    let kept = r#"persist = ["uploads/"]"#;
+    for (line, flags) in [(kept, &[][..]), ("", &["--accept-data", "app"])] {
+        let bench = deployed(BUILT);
+        bench.file("app/uploads/.gitkeep", "");
+        push(&bench, "2").exits(0);
+        let paths = ["uploads/a", "uploads/b", "uploads/c"];
+        for path in paths {
+            write(&bench, path);
+            bench.grid(&["rotate", "--secret", "key", "--yes"]).exits(0);
+            // The second push looks for drift.
+            push(&bench, "2").exits(0);
+            push(&bench, "2").exits(0);
+        }
+        assert_has(&bench, "2", &paths);
+        assert_eq!(fs::read_dir(bench.path("m/data/app")).unwrap().count(), 1);
+        assert!(!bench.path("m/set-aside").exists());
+
+        assert_eq!(printed_line(&push(&bench, "3").exits(4)), kept);
+        declare(&bench, line);
+        bench.grid(&[&["push", "--all"], flags].concat()).exits(0);
+        push(&bench, "4").exits(0);
+        assert_has(&bench, "4", if line == kept { &paths } else { &[] });
+        assert_eq!(read(&bench, "uploads/.gitkeep").unwrap(), "");
+    }
+}
+
+#[test]
 fn carried_files_yield_to_caches_and_to_accept_data() {
     for (line, flags) in [
         ("caches = ['uploads/']", &[][..]),

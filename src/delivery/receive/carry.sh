@@ -11,10 +11,12 @@ select_stored() {
 	case $path in *[%/]*) stored=$(say "$path" | sed 's,%,%25,g; s,/,%2F,g') ;; esac
 	stored=$root/data/$svc/$stored
 }
-# Whether the relative path $2 of directory $1 links to its entry.
+# Whether the relative path $2 of directory $1 is a file that links to its entry, or a placeholder below such a link.
 is_carried() {
 	local path="$2" stored
-	[ -L "$1/$path" ] && select_stored && [ "$(readlink "$1/$path")" = "$stored" ] && [ -f "$stored" ]
+	[ -L "$1/$path" ] || ! is_placeholder "$path" || path=${path%/*}
+	[ -L "$1/$path" ] && select_stored && [ "$(readlink "$1/$path")" = "$stored" ] &&
+		if [ "$path" = "$2" ]; then [ -f "$stored" ]; else [ -d "$stored" ]; fi
 }
 # The user must be able to enter the directory once it is closed. An entry of `persist` may bring another owner later.
 open_data_directory() {
@@ -24,14 +26,28 @@ open_data_directory() {
 	mkdir -p "$root/data/$svc" || return 1
 	[ -z "$user" ] || { true >"$root/data/.unowned.$svc" && chown_to_user "$root/data/$svc"; }
 }
-link_carried_path() { [ "$target/$path" -ef "$stored" ] || symlink_into "$target" "$path" "$stored"; }
-# Sets $path to the top directory of the file $1 that $target lacks and that has no $outdated file, or else to the file.
+is_common_placeholder() {
+	is_placeholder "${1##*/}" && ! is_template "$1" && is_file "$target/$1" && is_file "$directory/$1" &&
+		cmp -s "$target/$1" "$directory/$1"
+}
+# Whether $path is a directory in $target that has nothing to add to the running version's, and may become a link.
+is_vacant() {
+	local top="$target"
+	case $new_directories in *"${tab}services/$svc/$path"["$nl/"]*) return 1 ;; esac
+	is_directory "$target/$path" && each_child is_common_placeholder "$path/"
+}
+link_carried_path() {
+	! is_vacant || (enter "$target" "$path" && rm -rf -- "./$name") || return 1
+	[ "$target/$path" -ef "$stored" ] || symlink_into "$target" "$path" "$stored"
+}
+# Sets $path to the top directory of the file $1 that $target lacks or has vacant, and that has no $outdated file, or
+# else to the file. An entry for each upload would make every later send slow.
 select_carried_path() {
 	local rest="$1"
 	path=""
 	while [ "${rest#*/}" != "$rest" ]; do
 		path=${path:+$path/}${rest%%/*} rest=${rest#*/}
-		exists "$target/$path" || is_above "$outdated" "./$path" || return 0
+		{ exists "$target/$path" && ! is_vacant; } || is_above "$outdated" "./$path" || return 0
 	done
 	path=${1%/}
 }
@@ -39,10 +55,10 @@ carry_file() {
 	local path stored
 	select_carried_path "$1"
 	# The target may have this directory, for the sake of a name that a line cannot hold.
-	! is_directory "$target/$path" || return 0
+	! is_directory "$target/$path" || { is_vacant && ! is_above "$outdated" "./$path"; } || return 0
 	heartbeat unpack
 	select_stored
-	adopt "$directory" && symlink_into "$target" "$path" "$stored" && carried=$carried$path$nl
+	adopt "$directory" && link_carried_path && carried=$carried$path$nl
 }
 # A failure leaves the file to be set aside, since nothing may stop a rotation.
 carry_files() {
