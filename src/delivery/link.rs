@@ -7,6 +7,7 @@ use super::courier::Target;
 use super::error::DeliveryError;
 use super::receipt::Failure;
 use super::script::{Launch, framed};
+use super::ssh::Forwarder;
 
 pub(super) const MAX_STDERR_BYTES: usize = 4096;
 
@@ -41,6 +42,11 @@ pub(super) trait Link {
 
     /// The cause, if the transport exited without connecting. A retry is then safe.
     fn connect_failure(&mut self) -> Option<String> {
+        None
+    }
+
+    /// Opens TCP connections from the machine, if the transport can do that beside the script.
+    fn forwarder(&self) -> Option<Forwarder<'_>> {
         None
     }
 }

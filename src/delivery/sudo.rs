@@ -15,6 +15,7 @@ pub(crate) use self::passwords::SudoPasswords;
 use super::link::{Link, upload};
 use super::receipt::{Failure, StepKind, failure};
 use super::script::{LOADER, READY};
+use super::ssh::Forwarder;
 use crate::types::NodeName;
 use crate::types::shell::quote;
 
@@ -150,5 +151,9 @@ impl Link for SudoLink<'_> {
 
     fn transport_failure(&mut self) -> Option<Failure> {
         self.link.transport_failure()
+    }
+
+    fn forwarder(&self) -> Option<Forwarder<'_>> {
+        self.link.forwarder()
     }
 }

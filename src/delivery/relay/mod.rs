@@ -1,6 +1,7 @@
-//! Logs in to providers from a machine. The controller speaks the protocols, and one session with the machine relays the
-//! bytes, so the machine needs no client.
+//! Logs in to providers from a machine. The controller speaks the protocols, so the machine needs no client.
+//! Its SSH server forwards the connections if it can, and a script relays the rest.
 
+mod forwarded;
 mod lane;
 
 use std::collections::BTreeMap;
@@ -13,7 +14,8 @@ use self::lane::Lane;
 use super::exec::{Input, InputEvent};
 use super::invocation::Invocation;
 use super::{Couriers, Secrets, Target, sanitize};
-use crate::login::{self, Login, LoginError, LoginErrorKind, LoginResult};
+use crate::login::{self, Login, LoginError, LoginErrorKind, LoginResult, Transport};
+use crate::mesh::CourierKind;
 use crate::shell_library;
 use crate::types::parallel;
 use crate::types::sync::MutexExt as _;
@@ -37,6 +39,27 @@ pub(super) fn max_sessions(logins: usize) -> usize {
 
 /// The result of each login, in their order.
 pub(super) fn log_in(couriers: &Couriers, target: &Target, logins: &[Login]) -> Vec<LoginResult> {
+    let forwarded = match target.node.courier {
+        CourierKind::Ssh => forwarded::log_in(couriers, target, logins),
+        // The system's `ssh` would log in again for each connection.
+        _ => Ok(BTreeMap::new()),
+    };
+    let mut results = match forwarded {
+        Ok(results) => results,
+        Err(failure) => {
+            return vec![Err(LoginErrorKind::Untested.with(failure.cause)); logins.len()];
+        }
+    };
+    let remaining = logins.iter().cloned().enumerate();
+    let remaining = remaining.filter(|(index, _)| !results.contains_key(index));
+    let (indices, remaining): (Vec<_>, Vec<_>) = remaining.unzip();
+    if !remaining.is_empty() {
+        results.extend(indices.into_iter().zip(relay(couriers, target, &remaining)));
+    }
+    results.into_values().collect()
+}
+
+fn relay(couriers: &Couriers, target: &Target, logins: &[Login]) -> Vec<LoginResult> {
     let (requests, queued) = mpsc::channel();
     let mut router = AnswerRouter {
         lanes: BTreeMap::new(),
@@ -132,10 +155,14 @@ fn is_busy(result: &LoginResult) -> bool {
 }
 
 fn run_login(login: &Login, lane: &mut Lane) -> LoginResult {
-    let result = login::log_in(login, lane);
+    let result = redacted_login(login, lane);
     lane.close();
-    // A server may quote the request in its error.
-    result.map_err(|error| {
+    result
+}
+
+/// A server may quote the request in its error.
+fn redacted_login(login: &Login, transport: &mut dyn Transport) -> LoginResult {
+    login::log_in(login, transport).map_err(|error| {
         let message = Secrets::new([login.password.clone()]).redact(error.message);
         error.kind.with(sanitize(&message))
     })

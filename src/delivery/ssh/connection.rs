@@ -120,6 +120,10 @@ impl Connection {
         })
     }
 
+    pub(super) fn fd(&self) -> BorrowedFd<'_> {
+        self.socket.fd()
+    }
+
     /// Duplicates the socket, so that it can be shut down while another thread owns the session.
     pub(super) fn clone_socket(&self) -> Option<OwnedFd> {
         self.socket.fd().try_clone_to_owned().ok()

@@ -9,6 +9,7 @@ mod config_files;
 mod connection;
 mod credentials;
 mod fallback;
+mod forwarding;
 mod handshakes;
 mod host_identity;
 mod host_key;
@@ -33,6 +34,8 @@ use self::agent::Agents;
 use self::config_files::ConfigFiles;
 use self::connection::{Connection, SessionError, Socket};
 pub(super) use self::fallback::Fallback;
+use self::forwarding::ForwardingState;
+pub(super) use self::forwarding::{ForwardedStream, Forwarder};
 pub(super) use self::handshakes::{FirstHop, HandshakeLimiter, Permit};
 pub(crate) use self::host_identity::HostIdentity;
 use self::host_key::{KnownHosts, KnownHostsFiles};
@@ -324,6 +327,7 @@ impl Courier for Ssh {
             connection,
             stderr: Vec::new(),
             early: Vec::new(),
+            forwarding: ForwardingState::default(),
         }))
     }
 }
@@ -335,6 +339,7 @@ struct SshLink {
     stderr: Vec<u8>,
     /// Up to 1 KiB of output that arrived during a write, for the next read.
     early: Vec<u8>,
+    forwarding: ForwardingState,
 }
 
 /// Reads pending standard error, which would otherwise fill the channel's window.
@@ -438,6 +443,14 @@ impl Link for SshLink {
         }
         let status = channel.exit_status().ok()?;
         Some(format!("exit status: {status}"))
+    }
+
+    fn forwarder(&self) -> Option<Forwarder<'_>> {
+        Some(Forwarder {
+            session: &self.connection.session,
+            socket: self.connection.fd(),
+            state: &self.forwarding,
+        })
     }
 }
 

@@ -7,7 +7,7 @@ use super::Worker;
 use crate::delivery::link::Link;
 use crate::delivery::pool::Session;
 use crate::delivery::receipt::{FailedStep, Failure};
-use crate::delivery::ssh::Permit;
+use crate::delivery::ssh::{Forwarder, Permit};
 
 impl Worker {
     /// The overall deadline of a request that starts now.
@@ -85,5 +85,9 @@ impl Link for DeadlineLink<'_> {
 
     fn connect_failure(&mut self) -> Option<String> {
         self.link.connect_failure()
+    }
+
+    fn forwarder(&self) -> Option<Forwarder<'_>> {
+        self.link.forwarder()
     }
 }
