@@ -1,10 +1,22 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 export PGCONNECT_TIMEOUT=10 PGAPPNAME=grid
+
+# Debian's psql is a Perl script, which takes longer to find the server's version and socket than most sessions take.
+# The lock file of a server on the default socket leads to both.
+# shellcheck disable=SC3013
+skip_wrapper() {
+	[ "$program" -ef /usr/share/postgresql-common/pg_wrapper ] && [ -z "${PGHOST+1}${PGCLUSTER+1}${PGSERVICE+1}" ] &&
+		{ read -r _ && IFS= read -r cluster_directory; } <"/var/run/postgresql/.s.PGSQL.$port.lock" &&
+		read -r cluster_version <"$cluster_directory/PG_VERSION" || return 0
+	case $cluster_version in *[!0-9]*) return 0 ;; esac
+	[ ! -x "/usr/lib/postgresql/$cluster_version/bin/psql" ] || program=/usr/lib/postgresql/$cluster_version/bin/psql
+}
+
 on_socket=
 if [ $# = 0 ]; then
 	find_client psql
+	[ "$admin" ] || { on_socket=1 && skip_wrapper 2>/dev/null; }
 	set -- "$program" -p "$port"
-	[ "$admin" ] || on_socket=1
 	# Peer authentication admits the user postgres, but not root.
 	if [ -z "$admin${PGUSER:-}" ] && [ "$(id -u)" = 0 ] && group=$(id -g postgres 2>/dev/null); then
 		cd / || exit

@@ -13,18 +13,30 @@ origin_sql="SELECT
 
 # An unreadable database ends the batch, and each one then gets sessions of its own.
 batch_inspect() {
-	if found=$(each_database print_inspection | batch_session 2>/dev/null) && [ "$found" ]; then
+	if found=$(print_inspections | batch_session 2>/dev/null) && [ "$found" ]; then
 		printf '%s\n' "$found"
 	else
 		each_database on_inspect
 	fi
 }
-# The catalogs of roles and databases are the same in every database.
-print_inspection() {
+# The catalogs of roles and databases are the same in every database, and a query costs less in a session that has
+# run it before.
+print_inspections() {
+	position=0 && each_database print_origin
+	position=0 && each_database print_content
+}
+print_origin() {
+	position=$((position + 1))
 	print_selection
-	printf '%s\n' "SELECT EXISTS (SELECT FROM pg_database WHERE datname = :'db') AS is_present \\gset" \
-		'\if :is_present' '\connect :"db"' "$session_settings" '\endif' \
-		"SELECT 'found', :'db', *, CASE WHEN :'is_present' THEN ($has_content) ELSE 0 END FROM ($origin_sql) origin;"
+	printf '%s\n' "SELECT number || ' ' || creator AS origin_$position, creator <> '-' AS exists_$position
+		FROM ($origin_sql) origin \\gset"
+}
+print_content() {
+	position=$((position + 1))
+	print_selection
+	printf '%s\n' "\\if :exists_$position" '\connect :"db"' "$session_settings" \
+		"SELECT 'found', :'db', :'origin_$position', ($has_content);" \
+		'\else' "SELECT 'found', :'db', :'origin_$position', 0;" '\endif'
 }
 on_inspect() {
 	found=$(sql "$origin_sql") || return
@@ -51,6 +63,7 @@ content_after_failure() {
 
 # A database counts as marked if a role of a mesh owns it, or has it in its comment.
 # A name becomes a connection string, because psql would take one with an equals sign for such a string.
+# shellcheck disable=SC2030
 batch_unmarked() (
 	db="" stem="" writer=""
 	candidates=$(sql "SELECT CASE WHEN strpos(datname, chr(10)) > 0 THEN 'unmarked ' || translate(datname, chr(10), '?')
@@ -69,10 +82,12 @@ batch_unmarked() (
 	done
 )
 
-on_replaced() {
-	sql "SELECT 'replaced',
+batch_replaced() { each_database print_replaced | batch_session; }
+# shellcheck disable=SC2031 # each_database sets it
+print_replaced() {
+	printf '%s\n' "\\set stem '$stem'" "SELECT 'replaced',
 		coalesce(CASE WHEN has_database_privilege(oid, 'CONNECT') THEN pg_database_size(oid) END, 0), datname
-		FROM pg_database WHERE substring(datname FROM '^(.*)[.]old-[0-9-]+\$') = :'stem' ORDER BY datname"
+		FROM pg_database WHERE substring(datname FROM '^(.*)[.]old-[0-9-]+\$') = :'stem' ORDER BY datname;"
 }
 
 # A dump under another application name shows by the statement with which pg_dump reads a table.
