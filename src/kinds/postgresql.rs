@@ -50,6 +50,12 @@ impl Postgresql {
     pub(crate) fn requires_tls(&self) -> bool {
         self.require_tls.unwrap_or(true)
     }
+
+    /// The databases that a load has created, if `line` is its report of them.
+    pub(crate) fn created_databases(line: &str) -> Option<impl Iterator<Item = &str>> {
+        let names = line.strip_prefix("created databases: [")?;
+        Some(names.strip_suffix(']')?.split_whitespace())
+    }
 }
 
 fn wants<'a>(account: &Account<'a>) -> Result<&'a SqlWants, KindError> {

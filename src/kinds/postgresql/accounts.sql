@@ -1,5 +1,5 @@
--- Creates the roles and databases of the table "listed". Prints "failed USER MESSAGE" for each failure, and
--- "TASK DATABASE WRITER READER EXTENSIONS" for each run of objects.sql.
+-- Creates the roles and databases of the table "listed". Prints "failed USER MESSAGE" for each failure,
+-- "creating DATABASE" for each new database, and "TASK DATABASE WRITER READER EXTENSIONS" for each run of objects.sql.
 
 -- After a failure, its account or database is left alone.
 CREATE TEMP VIEW list AS
@@ -66,6 +66,7 @@ BEGIN
   FROM missing_databases, template_sessions;
 END $$;
 
+SELECT 'creating', db FROM missing_databases;
 -- CREATE DATABASE cannot run in a procedure. Connections are allowed once PUBLIC has lost its access.
 \set ON_ERROR_STOP 0
 SELECT format('CREATE DATABASE %I OWNER %I ALLOW_CONNECTIONS false TEMPLATE %I ENCODING %s LC_COLLATE %L LC_CTYPE %L',

@@ -33,6 +33,7 @@ reconcile_accounts() {
 		"COPY listed FROM STDIN (DELIMITER ' ');" ${rows:+"$rows"} '\.' "$close_sql" "$accounts_sql" "$warnings_sql" '\echo end' |
 		"$@" -v template="$template" -v pooler="$pooler" -v require_tls="$require_tls" -v replicas="$replicas" -v dropping="$dropping") || exit
 	case $tasks in *end) ;; *) fail "psql stopped before the last statement" ;; esac
+	case $tasks in *"creating "*) created=$created$(tagged creating "$tasks" | tr '\n' ' ') ;; esac
 }
 
 # Sets $dropping if every replica has ended the sessions. Until then the closed roles stay and the reduced ones are
@@ -85,7 +86,7 @@ reconcile_objects() {
 rows=$(printf '%s\n' "$rows" | awk 'NF { print $0 (NF == 7 ? " -" : "") }')
 probe "$@"
 choose_template "$@"
-dropping=true
+dropping=true created=""
 [ "$mode" = check ] || [ -z "$replicas" ] || dropping=false
 reconcile_accounts "$@"
 collect "$tasks"
@@ -103,4 +104,6 @@ if [ "$again" = true ]; then
 	add_failures "$(tagged failed "$tasks")"
 fi
 case $mode$tasks in check*warning* | check*fault*) printf '%s\n' "$tasks" | sed -nE 's/^(warning|fault) /grid-\1: /p' ;; esac
+# A push inspects only these again, or else all.
+[ "$mode${GRID_VERDICTS-}$failures" != load1 ] || echo "created databases: [${created% }]"
 finish

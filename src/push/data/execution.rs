@@ -111,6 +111,7 @@ impl DataSteps<'_, '_> {
     pub fn move_copies(&mut self, step: &MoveData) -> Result<(bool, Failures), StoreError> {
         let moves = &step.moves;
         self.progress.round.record_release();
+        self.progress.data.observations = Default::default();
         for (name, relocations) in moves {
             for relocation in relocations {
                 self.progress

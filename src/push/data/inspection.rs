@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use super::execution::DataSteps;
 use super::owners::ownership_notes;
 use crate::compose::rules::data::{awaited, destination, is_served_on};
-use crate::data::decision::{Candidate, Decision, Inspection, Usage};
+use crate::data::decision::{Candidate, Decision, Inspection, Intent, Usage};
 use crate::data::tracking::databases;
 use crate::data::{Observations, tracking};
 use crate::push::rollout::migrations::repeat_migration;
@@ -62,6 +62,7 @@ impl DataSteps<'_, '_> {
             return Ok(());
         };
         let (mut after, mut unnumbered, mut highest) = (before.clone(), Vec::new(), 0);
+        let mut unchanged = Observations::new();
         for (index, copy) in before.copies.iter().enumerate() {
             let items = copy.select(&items);
             if items.is_empty()
@@ -97,8 +98,16 @@ impl DataSteps<'_, '_> {
             if candidate.needs_number(decision) {
                 highest = highest.max(candidate.number()).max(copy.highest_number());
                 unnumbered.extend(items);
+            } else if (decision, candidate.intent) == (Decision::Use, Intent::Deploy)
+                && copy.database.is_some()
+                && copy.place == *place
+                && let Inspection::Found(found) = candidate.inspection
+            {
+                unchanged.insert(copy.database.clone(), found.clone());
             }
         }
+        let known = &mut self.progress.data.observations;
+        known.keep(name, place, unchanged);
         if !unnumbered.is_empty() {
             self.write_number(place, &unnumbered, highest + 1, &mut after)?;
         }
@@ -117,15 +126,19 @@ impl DataSteps<'_, '_> {
             return Ok(Observations::new());
         }
         self.progress.data.errors.remove(self.name);
-        let found = self
-            .act(|control, _| control.inspect(place, items))?
-            .unwrap_or_else(|error| {
-                self.progress
-                    .data
-                    .errors
-                    .insert(self.name.clone(), error.to_string());
-                Observations::new()
-            });
+        let mut found = self.progress.data.observations.take(self.name, place);
+        let mut unknown = items.to_vec();
+        unknown.retain(|item| !found.contains_key(&item.database().map(str::to_owned)));
+        if !unknown.is_empty() {
+            match self.act(|control, _| control.inspect(place, &unknown))? {
+                Ok(mut rest) => found.append(&mut rest),
+                Err(error) => {
+                    let errors = &mut self.progress.data.errors;
+                    errors.insert(self.name.clone(), error.to_string());
+                    found.clear();
+                }
+            }
+        }
         for note in ownership_notes(&self.state.world(self.inputs.mesh), self.name, &found) {
             self.inputs.note_once(note.on(&place.node));
         }

@@ -9,6 +9,7 @@ mod killed_migrations;
 mod left_behind;
 mod leftovers;
 mod moves;
+mod observations;
 mod owners;
 mod pause;
 pub(super) mod persist;
@@ -19,6 +20,7 @@ mod steps;
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::killed_migrations::KilledMigrations;
+use self::observations::CurrentObservations;
 use self::pause::Pause;
 use super::cached_state::ScheduleInput;
 use crate::data::decision::Intent;
@@ -57,6 +59,7 @@ pub(super) struct DataProgress {
     disks: BTreeMap<NodeName, Option<Disks>>,
     /// The inspections that no send has outdated.
     inspected: BTreeSet<(NodeName, ServiceName)>,
+    observations: CurrentObservations,
     /// The machines whose files were compared with those of the remaining ones.
     compared: BTreeSet<(NodeName, ServiceName)>,
     /// The databases of moves that are known to change their server, each after its provider and the new machine.
@@ -82,11 +85,13 @@ pub(super) struct DataProgress {
 }
 
 impl DataProgress {
-    pub fn observe(&mut self, progress: &Progress) {
+    pub fn observe(&mut self, node: &NodeName, progress: &Progress) {
+        self.observations.observe(node, progress);
         self.killed_migrations.observe(progress);
     }
 
     pub fn record_outcome(&mut self, request: &SendRequest, outcome: &Outcome) {
+        self.observations.record_outcome(request, outcome);
         self.killed_migrations.record(request, outcome);
         if let (Outcome::Applied(applied), Some(pause)) = (outcome, self.pauses.last_mut()) {
             pause.observe(request, &applied.applied);

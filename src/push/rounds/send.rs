@@ -197,7 +197,7 @@ impl Run<'_> {
                 if let Some(request) = by_node.get(node) {
                     observe_migration(&mut self.state, request, &progress);
                 }
-                self.progress.data.observe(&progress);
+                self.progress.data.observe(node, &progress);
                 self.progress.isolation.observe(node, &progress);
                 (self.emit)(Event::Progress {
                     node: node.clone(),

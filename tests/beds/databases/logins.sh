@@ -116,6 +116,66 @@ new_neighbours() {
   seen "a new consumer started no client for an unchanged database, and its push noticed a dropped one"
 }
 
+count_sessions() { admin "SELECT sessions FROM pg_stat_database WHERE datname = '$1'"; }
+inspections() {
+  local before drop='DROP DATABASE IF EXISTS idle'
+  CONSUMERS[idle]=''
+  push
+  put idle first 1
+  push
+  # The statistics of a session arrive after its end.
+  sleep 0.2
+  before=$(count_sessions idle)
+  grid 0 rotate db/shop
+  grid 0 push --behind
+  expect $((before + 1)) count_sessions idle
+
+  # The load that closes the former account then creates the database again.
+  grid 0 rotate db/shop
+  TABLES="[services.vandal]
+node = 'borealis'
+consumes = ['db']
+apply = ['runuser', '-u', 'postgres', '--', '$SERVER/bin/psql', '--host=$SERVER', '--port=$PORT',
+  '--command=$drop']" declare_mesh
+  grid 4 push --behind
+  says "database idle of db is empty"
+  CONSUMERS=([shop]='')
+  push
+  seen "a rotation entered another service's database once, and noticed that it was dropped between two loads"
+}
+
+# Restarts the SSH server of borealis with one more setting.
+configure_sshd() {
+  cut_off borealis
+  [ -f "$B/sshd/base.conf" ] || cp "$B/sshd/borealis.conf" "$B/sshd/base.conf"
+  { echo "$1" && cat "$B/sshd/base.conf"; } >"$B/sshd/borealis.conf"
+  : >"$B/sshd/borealis.log"
+  start_sshd borealis
+}
+forwarding() {
+  local setting
+  configure_sshd 'LogLevel DEBUG1'
+  probe 0
+  grep -q "direct_tcpip: .*target 127.0.0.1 port $PORT" "$B/sshd/borealis.log" || fail "the login was not forwarded"
+  sed 's/^/restrict /' "$HOME/.ssh/id_ed25519.pub" >"$B/sshd/restricted"
+  for setting in 'AllowTcpForwarding no' "PermitOpen 127.0.0.1:$SSH_PORT" "AuthorizedKeysFile $B/sshd/restricted"; do
+    configure_sshd "$setting"
+    probe 0
+    silent "cannot connect"
+    silent untested
+  done
+  delete_account "$(entry shop username)"
+  probe 6
+  says "cannot log in to db"
+  grid 0 push atlas
+  # The SSH server can reach the provider, but the machine's commands cannot.
+  configure_sshd 'ForceCommand unshare --net sh -c "$SSH_ORIGINAL_COMMAND"'
+  grid 0 push borealis
+  says "cannot connect to db"
+  configure_sshd ''
+  seen "the SSH server forwarded a login, and the script took over where it might not, or had another network"
+}
+
 ca_files() {
   local query="['sh', '-c', '$SERVER/bin/psql -w \"\$DATABASE_URL\" -c \"SELECT 1\"']"
   edit "s|^consumes = .*|consumes.db.query.sslrootcert = '$B/other-ca.pem'|"
@@ -300,6 +360,6 @@ if [ "$KIND" != redis ]; then
 fi
 certificates_of_server
 case $KIND in
-postgresql) recreated_cluster ;;
-redis) for scenario in exemptions outages undone_edit other_machines; do "$scenario"; done ;;
+postgresql) for scenario in inspections recreated_cluster; do "$scenario"; done ;;
+redis) for scenario in forwarding exemptions outages undone_edit other_machines; do "$scenario"; done ;;
 esac
