@@ -13,6 +13,7 @@ pub use wants::RabbitmqWants;
 use serde::{Deserialize, Serialize};
 
 use super::Wants;
+use super::database::flag;
 use super::kind::{
     Account, Binding, Connection, Entry, GrantList, KindError, Owner, ProviderKind, Script,
     Templates,
@@ -61,10 +62,12 @@ impl Rabbitmq {
 
     fn script(&self, owner: Owner<'_>, mode: &str) -> Script {
         Script(format!(
-            "mode={mode}\nmark={}\n{}\nctl_stdin() {{ ctl \"$1\"{}; }}\n{}",
+            "mode={mode}\nmark={}\n{}\nctl_stdin() {{ ctl \"$1\"{}; }}\nis_ctl_declared={}\n{}{}",
             owner.mark(),
             self.ctl(),
             self.stdin_option(),
+            flag(self.rabbitmqctl.is_some()),
+            include_str!("rabbitmq/erl_call.sh"),
             include_str!("rabbitmq/admit.sh")
         ))
     }

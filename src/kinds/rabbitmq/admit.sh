@@ -1,7 +1,7 @@
 # Makes a RabbitMQ broker match the grant list on standard input (mode=load), or reports the differences
 # without changing anything (mode=check). Needs a POSIX shell, sed, sort, tr, uniq, wc, base64 and `date +%s`.
 # A generated prelude defines `mode`, `mark` (the ownership tag), `ctl` (runs rabbitmqctl) and `ctl_stdin`
-# (runs a rabbitmqctl command that reads standard input).
+# (runs a rabbitmqctl command that reads standard input). erl_call.sh follows it.
 #
 # - Users that left the list are deleted first, so that no other error can block a revocation. Only they lose
 #   their connections.
@@ -11,7 +11,7 @@
 # - A second run writes nothing, and a run after a timeout completes the remaining work.
 # - Password hashes appear in no argument and no output.
 #
-# Normally one `rabbitmqctl eval` does the work with internal functions of RabbitMQ (tested on 3.10 and 4.2).
+# Normally one evaluation does the work with internal functions of RabbitMQ (tested on 3.10 and 4.2).
 # If a function is missing, or GRID_RABBITMQ=public is set, the script falls back to the public commands. The
 # fallback starts one process per deleted user, and detects an invalid permission only during the import.
 #
@@ -313,7 +313,11 @@ EOF
 }
 
 evaluate() {
-	expression | ctl_stdin eval
+	output=$({ expression | evaluate_directly; } 2>/dev/null)
+	case $output in
+	*"grid-verdict: "*) emit "$output" ;;
+	*) expression | ctl_stdin eval ;;
+	esac
 }
 
 # Reports a broker that has no user or vhost with the tag. $1 has the directories of other nodes. A check follows an
