@@ -14,7 +14,8 @@ from statistics import mean
 from machines import PYTHON_TOOLS, REPOSITORY, Machines, Usage, install_python_tools
 
 PEERS = REPOSITORY / "benches/accounts"
-SERVERS = {"rabbitmq": "rabbitmq-server python3-requests", "postgresql": "postgresql python3-psycopg2"}
+SERVERS = {"rabbitmq": "rabbitmq-server", "postgresql": "postgresql"}
+ANSIBLE_PACKAGES = {"rabbitmq": "python3-requests", "postgresql": "python3-psycopg2"}
 CLIENTS = "python3 postgresql-client amqp-tools"
 VARIABLES = {"rabbitmq": "AMQP_URL", "postgresql": "DATABASE_URL"}
 
@@ -85,15 +86,18 @@ class Run:
     def rows(self, count: int) -> dict[str, Usage]:
         self.reset()
         many = {f"app{number}": self.hosts[number % len(self.hosts)] for number in range(count)}
-        return {
+        rows = {
             "one new": self.deploy({"first": self.hosts[0]}, 1),
             f"{count} new": self.deploy(many, 1),
             f"{count} rotated": self.deploy(many, 2),
         }
+        if self.is_grid:
+            rows["probe"] = self.machines.measure([self.kind, *self.hosts], self.grid("status", "--probe", "--exit-code"))
+        return rows
 
 
-def start_server(machines: Machines, kind: str) -> None:
-    machines.start(kind, SERVERS[kind])
+def start_server(machines: Machines, kind: str, has_peers: bool) -> None:
+    machines.start(kind, f"{SERVERS[kind]} {ANSIBLE_PACKAGES[kind]}" if has_peers else SERVERS[kind])
     if kind == "rabbitmq":
         machines.shell(kind, "rabbitmq-plugins enable rabbitmq_management")
     else:
@@ -120,17 +124,19 @@ def main() -> None:
     parser.add_argument("--machines", type=int, help="the consumers' machines; default: one for each")
     parser.add_argument("--repetitions", type=int, default=3)
     parser.add_argument("--ansible-repetitions", type=int, default=1, help="each takes minutes")
+    parser.add_argument("--peers", action=argparse.BooleanOptionalAction, default=True, help="also time the script and Ansible")
     arguments = parser.parse_args()
-    install_python_tools("ansible==12.*", "pika", "psycopg[binary]")
+    install_python_tools("pika", "psycopg[binary]", *(["ansible==12.*"] if arguments.peers else []))
     with Machines.temporary() as machines:
         hosts = [f"host{number}" for number in range(arguments.machines or arguments.consumers)]
         for host in hosts:
             machines.start(host, CLIENTS)
         print("server      consumers   tool      seconds  grid's ratio  server CPU  CPU/machine  starts/machine")
         for kind in arguments.kinds:
-            start_server(machines, kind)
+            start_server(machines, kind, arguments.peers)
             results: dict[str, dict[str, list[Usage]]] = defaultdict(lambda: defaultdict(list))
-            for tool in [*machines.programs, "script"] * arguments.repetitions + ["ansible"] * arguments.ansible_repetitions:
+            tools = [*machines.programs, "script"] * arguments.repetitions + ["ansible"] * arguments.ansible_repetitions
+            for tool in (tool for tool in tools if arguments.peers or tool in machines.programs):
                 for row, usage in Run(machines, kind, tool, hosts).rows(arguments.consumers).items():
                     results[row][tool].append(usage)
             for row, runs in results.items():
