@@ -33,6 +33,12 @@ uses_containerd() {
 	[ "$engine" = docker ] && docker info --format '{{.DriverStatus}}' 2>/dev/null | grep -q io.containerd.snapshotter
 }
 has_tag() { "$engine" image inspect "$1" >/dev/null 2>&1; }
+# Like has_tag, but exits if the engine does not answer.
+look_up_tag() {
+	output=$("$engine" image inspect "$tag" 2>&1 >/dev/null) && return
+	case $output in *"image not known"* | *"No such image"*) ;; *) require_answer ;; esac
+	return 1
+}
 # Keeps the running image and the two that were wanted last. The engine keeps one that a job still uses.
 prune() {
 	# shellcheck disable=SC2012
@@ -64,7 +70,7 @@ read_back() (
 	mkdir -p "$records" && sync -f "$root" $other_disks && echo "$ids" >"$records/$id"
 )
 is_present() {
-	has_tag "$tag" || return
+	look_up_tag || return
 	if [ -s "$records/$id" ]; then touch "$records/$id"; else read_back 2>/dev/null; fi
 }
 print_inventory() {
@@ -78,6 +84,7 @@ print_inventory() {
 drop_unsynced_loads() {
 	for mark in "$root/images"/.loading.*; do
 		{ read -r boot loaded <"$mark"; } 2>/dev/null && [ "$boot" != "$(print_boot)" ] || continue
+		require_answer
 		"$engine" rmi "$loaded" >/dev/null 2>&1
 		[ "$engine" != podman ] || podman system check --repair >/dev/null 2>&1
 		rm "$mark"
@@ -97,7 +104,6 @@ inspect)
 	repair_unsynced_packages >&2
 	has_engine || choose_engine
 	require_init
-	require_answer
 	drop_unsynced_loads
 	if is_present; then
 		rm -f "$root/images/.loading.$service.$id"
@@ -115,6 +121,6 @@ load)
 	fi
 	echo present
 	;;
-query) if has_engine && require_answer && has_tag "$tag"; then echo present; else echo absent; fi ;;
+query) if has_engine && look_up_tag; then echo present; else echo absent; fi ;;
 save) has_engine && "$engine" save "$tag" | gzip -1 ;;
 esac

@@ -44,7 +44,7 @@ in_chunks() {
 # Prints the lines that occur once (-u) or several times (-d) in standard input.
 select_lines() { LC_ALL=C sort | LC_ALL=C uniq "$1"; }
 # Prints the distinct lines $1 that are not among the lines $2.
-print_difference() { printf "%s\n" "$1" "$2" "$2" "" "" | select_lines -u; }
+print_difference() { [ -z "$1" ] || printf "%s\n" "$1" "$2" "$2" "" "" | select_lines -u; }
 # Prints the lines $1 as the items of a TOML array.
 print_toml_items() {
 	local item separator=""

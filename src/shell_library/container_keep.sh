@@ -14,13 +14,32 @@
 # Fails unless container $1 is running.
 select_container() {
 	container=$1
-	pid=$($engine container inspect --format '{{.State.Pid}}' "$1" 2>/dev/null)
+	recall_container || inspect_container || return
 	files=/proc/$pid/root
 	[ -d "$files" ] || return
-	format='{{range .Mounts}}{{.Type}}:{{.Source}}:{{.Destination}}{{println}}{{end}}'
-	mounted=$($engine container inspect --format "$format" "$1") || exit
 	mount_points=$(cut -d' ' -f5 "/proc/$pid/mountinfo")
 	new_paths=$(for_each print_if_new "$volumes")
+}
+# Sets $pid and $mounted. Neither changes while that process lives, so they are stored with the time of its start.
+inspect_container() {
+	format='{{.State.Pid}}{{range .Mounts}}{{println}}{{.Type}}:{{.Source}}:{{.Destination}}{{end}}'
+	answer=$($engine container inspect --format "$format" "$container" 2>/dev/null)
+	parse_inspection
+	read_start_time || return 0
+	{ printf '%s\n' "$answer" "started $start_time" >"$copies/$container.inspected" || :; } 2>/dev/null
+}
+recall_container() {
+	[ -f "$copies/$container.inspected" ] && stored=$(cat "$copies/$container.inspected") || return
+	answer=${stored%"$nl"*}
+	parse_inspection
+	read_start_time && [ "${stored##*"$nl"}" = "started $start_time" ]
+}
+parse_inspection() {
+	pid=${answer%%"$nl"*}
+	mounted=${answer#"$pid"} && mounted=${mounted#"$nl"}
+}
+read_start_time() {
+	[ "$pid" ] && start_time=$(sed 's/.*) //' "/proc/$pid/stat" 2>/dev/null | cut -d' ' -f20) && [ "$start_time" ]
 }
 # The paths of a standby send are placeholders, which the running version does not share.
 print_if_new() {

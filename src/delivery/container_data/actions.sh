@@ -31,7 +31,7 @@ for_each_container() {
 	mesh=$(head -qc 300 "$running/manifest.json" "$next/manifest.json" 2>/dev/null |
 		sed -n 's/.*"mesh":"\([^"]*\)".*/\1/p' | head -n 1)
 	for copy in "$copies/$prefix.$mesh.$service".*/; do
-		container=$(basename "$copy")
+		container=${copy%/} && container=${container##*/}
 		case " ${GRID_UNITS-$container.service} " in *" $container.service "*) ;; *) continue ;; esac
 		[ -d "$copy" ] && [ "$(unit_property Type)" != oneshot ] || continue
 		read -r engine <"$root/engine" || exit
@@ -102,7 +102,7 @@ require_room_for_databases() {
 	[ -z "$databases" ] || has_room_for "$(print_database_files)" 0 ||
 		fail "setting aside $(name_databases) of $container needs $needed KiB, but $root has $free KiB free"
 }
-name_written() { list_written_directories | cut -f1 | print_first 3; }
+name_written() { [ -z "$written" ] || list_written_directories | cut -f1 | print_first 3; }
 describe_shortage() { say "a copy and a reserve need $needed KiB, but $root has $free KiB free"; }
 check() {
 	local remedy="free some space, or discard them with \`grid push --behind --accept-data $service\`"

@@ -25,7 +25,8 @@ find_written_files() {
 	layer=$($engine diff "$container") || return
 	added=$(printf '%s\n' "$layer" | sed -n 's/^A //p')
 	changes=$(printf '%s\n' "$layer" | sed -n 's/^[AC] //p')
-	written=$(list_other_files | LC_ALL=C sort -u | with_lines drop_caches)
+	written=$(list_other_files | LC_ALL=C sort -u | with_lines drop_caches) databases=""
+	[ "$written" ] || return 0
 	# A container has its directory from just before its start. `chown` marks a file as changed, but keeps its time.
 	written=$(print_difference "$written" "$(printf '%s\n' "$layer" | sed -n 's,^C /,,p' | select_older)")
 	databases=$(with_lines print_databases)
@@ -74,6 +75,7 @@ print_plain_files() {
 # Prints "DIRECTORY<tab>FILE" for each directory with such files, and one of them. A directory that the container
 # created stands for those inside it. Reading a database leaves journals too.
 list_written_directories() {
+	[ "$written" ] || return 0
 	{
 		say "$added" | sed 's/^/A/'
 		print_plain_files | while IFS= read -r path; do is_journal "$files/$path" || say "F/$path"; done
