@@ -7,7 +7,7 @@
 # Needs: BASICS, CACHES, $root, $svc, $directory, $record
 # Provides: print_application_stamps, record_command_files, print_command_files
 
-# Prints the stamps of the files that are newer than the deployment and its first start. Fails if the list is incomplete.
+# Prints the stamps of the files that are newer than the deployment and its first start. Fails if it misses any.
 print_stamps() (
 	IFS=$nl
 	set -f
@@ -24,13 +24,22 @@ print_stamps() (
 print_application_stamps() {
 	local stamps
 	stamps=$(print_stamps) || return 1
-	[ -z "$stamps" ] || print_difference "$stamps" "$(cat "$record.commands" 2>/dev/null)"
+	[ "$stamps" ] || return 0
+	if [ -s "$record.commands" ]; then
+		print_difference "$stamps" "$(cat "$record.commands" 2>/dev/null)"
+	else
+		say "$stamps"
+	fi
 }
 # Follows the command. $1 is the output of print_application_stamps.
 record_command_files() {
 	local stamps
 	stamps=$(print_stamps) && [ "$stamps" ] || return 0
-	(umask 077 && printf "%s\n" "$stamps" "$1" "$1" | LC_ALL=C sort -k 4 | LC_ALL=C uniq -u -f 3 >"$record.commands") 2>/dev/null || :
+	[ "$stamps" != "$1" ] || [ -s "$record.commands" ] || return 0
+	(
+		umask 077
+		printf "%s\n" "$stamps" "$1" "$1" | LC_ALL=C sort -k 4 | LC_ALL=C uniq -u -f 3 >"$record.commands"
+	) 2>/dev/null || :
 }
 print_command_files() {
 	[ ! -s "$record.commands" ] || { print_stamps; cat "$record.commands"; } | select_lines -d | cut -d / -f 2-

@@ -24,5 +24,10 @@ enter() {
 	done
 	confirm_location
 }
-# Precedes every change.
-confirm_location() { [ -z "$entered" ] || [ "$(readlink /proc/self/cwd)/" = "$top/$entered" ]; }
+# Precedes every change. After `cd -P`, dash and BusyBox ask the kernel for $PWD, but bash computes it beforehand.
+confirm_location() {
+	local location="$PWD"
+	[ "$entered" ] || return 0
+	[ -z "${BASH_VERSION-}" ] || location=$(readlink /proc/self/cwd)
+	[ "$location/" = "$top/$entered" ]
+}
