@@ -41,5 +41,6 @@ pub(crate) const ENTER: &str = include_str!("enter.sh");
 pub(crate) const SERVICE_DIRECTORY: &str = include_str!("service_directory.sh");
 pub(crate) const SQLITE: &str = include_str!("sqlite.sh");
 pub(crate) const SYSTEM: &str = include_str!("system.sh");
+pub(crate) const UNIT_STATES: &str = include_str!("unit_states.sh");
 pub(crate) const UNSAVED_FILES: &str = include_str!("unsaved_files.sh");
 pub(crate) const VOLUME_RECORD: &str = include_str!("volume_record.sh");

@@ -9,9 +9,11 @@ print_stamp() { printf '%s\n' "${1#* }" "$unit_files"; }
 # replaced.
 are_units_loaded() {
 	unit_files=$(list_unit_files)
-	for unit_list; do
-		[ "$(cat "/run/${unit_list%% *}loaded" 2>/dev/null)" = "$(print_stamp "$unit_list")" ] || return
-	done
+	[ "$(print_stored_stamps "$@")" = "$(for unit_list; do print_stamp "$unit_list"; done)" ]
+}
+print_stored_stamps() {
+	for unit_list; do shift && set -- "$@" "/run/${unit_list%% *}loaded"; done
+	cat "$@" 2>/dev/null
 }
 load_units() {
 	printf '%s\n' "$@" | cut -d' ' -f2- | xargs -r timeout "${GRID_TIMEOUT:-60}" systemctl enable --quiet --no-reload &&

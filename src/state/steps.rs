@@ -109,7 +109,7 @@ pub(crate) const DEPENDENCY_FILES: [&str; 2] = ["dependencies.key", "dependencie
 pub(crate) const RUNTIME_INSTALLER_FILE: &str = "runtime.installer";
 /// The script that tells whether a web service can serve, while `apply` still waits for its workers.
 pub(crate) const READY_FILE: &str = "ready";
-/// The file that lets a service restart together with others.
+/// The file that lets a service restart together with others. It lists the steps that they can share.
 pub(crate) const INDEPENDENT_FILE: &str = "independent";
 /// The start of the name of the file that orders a service after its leader.
 pub(crate) const LEADER_MARKER: &str = "follows.";

@@ -104,6 +104,33 @@ impl Commands<'_> {
         end_in_context(&self.early_context, script, self.service.test.as_ref())
     }
 
+    /// The steps that have only the part which all services with `run` share. The receiver does these once for a group.
+    pub fn plain_steps(&self) -> String {
+        let has_other_parts = self.container.is_some()
+            || self.packaged.is_some()
+            || self.web.is_some()
+            || self.server.is_some();
+        let is_plain = |units: &&Units<'_>| !has_other_parts && units.has_only_daemons();
+        let Some(units) = self.units.filter(is_plain) else {
+            return String::new();
+        };
+        let service = self.service;
+        let steps = [
+            (
+                Step::Test,
+                service.test.is_none() && !units.has_directives(),
+            ),
+            (Step::Apply, service.apply.is_none()),
+            (
+                Step::Check,
+                service.check.is_none() && self.request.is_none(),
+            ),
+        ];
+        let plain = steps.into_iter().filter(|(_, is_plain)| *is_plain);
+        let names: Vec<_> = plain.map(|(step, _)| step.name()).collect();
+        names.join(" ") + "\n"
+    }
+
     fn generates_apply(&self) -> bool {
         self.units.is_some() || self.server.is_some() || self.packaged.is_some()
     }

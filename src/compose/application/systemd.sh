@@ -96,16 +96,19 @@ start_timer() {
 }
 
 # Sets $watch. A restart alone would pass for the repair of a process that crashes some time after each start.
+# Also sets $earlier to the present invocations.
 choose_watch_time() {
-	watch=2 longest_watch=$((${GRID_TIMEOUT:-60} / 2))
+	watch=2 longest_watch=$((${GRID_TIMEOUT:-60} / 2)) earlier=""
 	for unit in $daemons; do
 		read_unit "$unit"
+		earlier="$earlier $invocation"
 		if is_crashing "$unit" && [ "$lifetime" -ge $watch ]; then watch=$((lifetime + 1)); fi
 	done
 	if [ $watch -gt 2 ] && [ $watch -gt $longest_watch ]; then watch=$longest_watch; fi
 }
 
 restart_all() {
+	[ -z "${GRID_RESTARTED-}" ] || { follow_restart; return; }
 	since=@$(date +%s)
 	choose_watch_time
 	stop_others
@@ -116,9 +119,21 @@ restart_all() {
 	for unit in $timers; do is_active "$unit" || start_timer "$unit"; done
 }
 restart_daemons() {
-	earlier=$(property "$daemons" InvocationID | tr '\n' ' ')
 	output=$(systemctl restart $daemons 2>&1)
 	recreate_deleted_sockets
+	confirm_restart
+	# Restarts are counted from here.
+	systemctl reset-failed $daemons
+	mark_applied
+}
+# Takes over a restart that the receiver has begun. $GRID_RESTARTED has its time, and the invocations before it.
+follow_restart() {
+	since=@${GRID_RESTARTED%% *} earlier=${GRID_RESTARTED#* } output="" watch=2
+	while [ "$(systemctl list-jobs --no-legend $daemons)" ]; do sleep 0.5 || sleep 1; done
+	confirm_restart
+	mark_applied
+}
+confirm_restart() {
 	for unit in $daemons; do
 		read_unit "$unit"
 		[ "$active_state" = active ] || unit_failed "$unit" "exited right after starting"
@@ -126,9 +141,6 @@ restart_daemons() {
 		[ -z "$(journalctl --quiet --since "$since" "UNIT=$unit" UNIT_RESULT=timeout 2>/dev/null)" ] ||
 			echo "grid-note: $unit was killed, because it had not stopped after $(property "$unit" TimeoutStopUSec)"
 	done
-	# Restarts are counted from here.
-	systemctl reset-failed $daemons
-	mark_applied
 }
 
 # Watches the daemons for $watch seconds. An interpreter can take longer to reach its first error, so the watch lasts

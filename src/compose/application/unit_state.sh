@@ -38,9 +38,11 @@ is_crashing() {
 }
 
 # A daemon in a crash loop is active for a moment, so one that has restarted must have stayed up for 10 seconds.
+# A health test has just found the units in $GRID_STEADY_UNITS active and enabled, without restarts.
 check_units() {
 	since=-10min
 	for unit; do
+		! has "${GRID_STEADY_UNITS-}" "$unit" || continue
 		read_unit "$unit"
 		[ "$active_state" = active ] || { is_crashing "$unit"; unit_failed "$unit" "is not running"; }
 		case $file_state in disabled | masked*) fail "$unit is disabled, so it would not start at boot" ;; esac

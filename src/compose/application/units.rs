@@ -79,6 +79,17 @@ impl Units<'_> {
         application.run.keys().all(is_stopped)
     }
 
+    /// Whether there are daemons, and no socket or job.
+    pub(super) fn has_only_daemons(&self) -> bool {
+        let is_daemon = |process: &Process| process.schedule.is_none() && process.socket.is_none();
+        self.processes().next().is_some() && self.processes().all(|(_, process)| is_daemon(process))
+    }
+
+    pub(super) fn has_directives(&self) -> bool {
+        self.processes()
+            .any(|(_, process)| !process.directives.is_empty())
+    }
+
     fn prefix(&self) -> String {
         unit_prefix(self.mesh, &self.service.name)
     }
@@ -402,10 +413,7 @@ impl Units<'_> {
     }
 
     pub(super) fn test(&self, script: &mut ShellScript) {
-        if self
-            .processes()
-            .any(|(_, process)| !process.directives.is_empty())
-        {
+        if self.has_directives() {
             script.include(include_str!("settings.sh"));
         }
         for (name, process) in self.processes() {

@@ -150,7 +150,10 @@ impl Composer {
                     .as_ref()
                     .and_then(|server| server.admin_query.clone()),
             ),
-            (INDEPENDENT_FILE, service.is_independent().then(String::new)),
+            (
+                INDEPENDENT_FILE,
+                service.is_independent().then(|| commands.plain_steps()),
+            ),
             (STOP.name, commands.stop()),
             (OVERLAP.name, commands.overlap()),
             (REQUIRE.name, requirements_script(service)),

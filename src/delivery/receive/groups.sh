@@ -3,7 +3,7 @@
 # Independent services that follow each other form a group, and restart together. Any other service with work to do
 # runs alone, after all that precede it.
 #
-# A group needs one reload of systemd.
+# A group needs one reload of systemd. Its plain services also share their restart and their watch (watches.sh).
 
 # The services that this activation or rollback applies, and those that have passed their check in this send.
 restarting="" activated_services=""
@@ -82,12 +82,19 @@ run_group() {
 		return 0
 	fi
 	load_units_once $names
+	find_plain_services $names
 	postpones_retries=$rolling_back
 	for line in $held $added $web_services $others; do
 		compare_service "$line" "$other_lines"
 		await_turn
 		may_go_on || break
-		hold_requests && { allow_retry; start_service; } || give_up_service
+		if has "$plain_services" "$svc"; then
+			allow_retry
+			queue_restart
+		else
+			restart_queued
+			hold_requests && { allow_retry; start_service; }
+		fi || give_up_service
 		has "$changes" new || has_restarted=${has_restarted:-first}
 	done
 	postpones_retries=""

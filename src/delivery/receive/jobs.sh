@@ -1,6 +1,6 @@
 # Runs scripts in the background. Only the script runs there: all state changes stay in the receiver's own process.
 
-# A line "PID STEP SERVICE" for each job.
+# A line "PID STEP SERVICE" for each job. The step "watch" has no process (watches.sh).
 jobs="" job_count=0 cores="" last_job_start=0
 
 # start_job STEP FUNCTION SCRIPT TIMEOUT DIRECTORY: FUNCTION is run_script or retry_check.
@@ -33,17 +33,24 @@ cancel_job() {
 }
 cancel_jobs() {
 	local job step svc
-	for job in $jobs; do parse_job "$job" && cancel_job "$step"; done
+	for job in $jobs; do parse_job "$job" && [ "$step" != watch ] && cancel_job "$step"; done
 }
 parse_job() { step=${1#* } && step=${step% *} svc=${1##* }; }
 has_job() { case $jobs in *" $svc$nl"*) ;; *) return 1 ;; esac }
 # Calls on_job_end with the step of each job that has ended. $run_code is "passed" after a success.
 collect_jobs() {
 	local job all="$jobs" step result size svc svc_steps svc_apply_timeout svc_check_timeout svc_remove_timeout changes
+	local states has_states=""
+	[ -z "$jobs" ] || ! read_watched_units || has_states=1
 	jobs=""
 	for job in $all; do
-		if kill -0 "${job%% *}"; then jobs=$jobs$job$nl && continue; fi
 		parse_job "$job"
+		if [ "$step" = watch ]; then
+			may_go_on || { drop_watch; continue; }
+			case $has_states,$job in 1,*:*) continue_watch "${job%% *}" ;; *) jobs=$jobs$job$nl ;; esac
+			continue
+		fi
+		if kill -0 "${job%% *}"; then jobs=$jobs$job$nl && continue; fi
 		result=$scratch/job.$$.$step.$svc/result size=0 run_code=root-io run_error="failed to run a job in $scratch"
 		[ ! -s "$result" ] || { IFS=" " read -r size run_code run_error <"$result" && true >"$result"; }
 		output_used=$((output_used + size))
@@ -53,7 +60,11 @@ collect_jobs() {
 # Collects the jobs until the test $1 passes, or none is left. The timeouts of their scripts bound the wait.
 await_jobs() {
 	while supervise_jobs && [ "$jobs" ] && ! "${1:-false}"; do
-		short_sleep 0.05
+		if may_go_on && [ "$queued_units" ]; then
+			restart_queued
+		elif ! may_go_on || [ "${1-}" = has_room ] || ! sleep_until_reading; then
+			short_sleep 0.05
+		fi
 		heartbeat apply
 		collect_jobs
 	done
@@ -68,13 +79,36 @@ no_service_is_starting() {
 	done
 }
 
-# Whether one more service may start: each needs 128 MiB, and more than two for each core need an idle processor.
+count_cores() { [ "$cores" ] || cores=$(nproc) || cores=1; }
+# Whether one more service may start: each needs 128 MiB, and more than two busy ones for each core need an idle
+# processor.
 has_room() {
-	local key available runnable
+	local key available runnable job step svc busy=0
 	set -- $jobs
 	while IFS=" " read -r key available _ && [ "$key" != MemAvailable: ]; do :; done </proc/meminfo
 	[ $# -lt 24 ] && [ $# -lt $((${available:-0} / 131072)) ] || return 1
-	[ "$cores" ] || cores=$(nproc) || cores=1
+	count_cores
 	IFS=" /" read -r _ _ _ runnable _ </proc/loadavg
-	[ $# -lt $((cores * 2)) ] || [ "$runnable" -le $((cores * 2)) ]
+	[ $# -ge $((cores * 2)) ] && [ "$runnable" -gt $((cores * 2)) ] || return 0
+	for job; do
+		parse_job "$job"
+		is_asleep "${job%% *}" || [ $((busy += 1)) -lt $((cores * 2)) ] || return 1
+	done
+}
+# Whether the job $1 only watches processes that are all asleep. Those of a container are not in their unit.
+is_asleep() {
+	local prefix daemons unit thread state command="$scratch/job.$$.apply.$svc/command"
+	read_daemons
+	[ "$daemons" ] && ! has_image "$own_release" "$own_release" || return 1
+	case $step,$1 in
+	watch,*:*) ;;
+	apply,*) [ -s "$command" ] && [ "/run/${prefix}applied" -nt "$command" ] || return 1 ;;
+	*) return 1 ;;
+	esac
+	for unit in $daemons; do
+		case $unit in *.service) ;; *) continue ;; esac
+		while read -r thread; do
+			! read -r state <"/proc/$thread/stat" || case ${state##*") "} in [RD]*) return 1 ;; esac
+		done <"/sys/fs/cgroup/system.slice/$unit/cgroup.threads" || return 1
+	done
 }

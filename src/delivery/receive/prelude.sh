@@ -134,7 +134,9 @@
 #   reversed                    a list in reverse order (reverse)
 #   overlap_started             the uptime at the start of a temporary instance (start_overlap)
 #   stop_time, apply_timeout    the seconds for stopping a service (allow_for_stop), and for its `apply` (begin_apply)
-#   now                         the seconds since the machine started (read_clock)
+#   now, precise_now            the seconds since the machine started, and the hundredths (read_clock)
+#   prefix, daemons             the start of the names of a plain service's units, and those units (read_daemons)
+#   states, unit_*              the states of the watched units (read_watched_units), and one of them (select_state)
 #
 # shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2086,SC2119,SC2120,SC2317,SC3013,SC3043,SC3067
 set -uf
@@ -146,8 +148,8 @@ root=$request_root
 releases=$root/releases scratch=$root/run staging=$root/run/new
 
 short_sleep() { sleep "$1" || sleep 1; }
-# Sets $now to the seconds since the machine started.
+# Sets $now to the seconds since the machine started, and $precise_now to the hundredths.
 read_clock() {
 	IFS=" " read -r now _ </proc/uptime
-	now=${now%%.*}
+	precise_now=$((${now%.*} * 100 + 1${now#*.} - 100)) now=${now%.*}
 }

@@ -1,6 +1,6 @@
 # Prepares a release while the current one keeps serving. Apart from closing accounts, a failure changes no service.
 
-closed_early="" is_slow="" has_built=""
+closed_early="" is_slow="" has_built="" has_passed_plain_test=""
 
 prepare() {
 	select_previous_release
@@ -212,7 +212,10 @@ test_service() {
 	! is_paused || return 0
 	has_step t && { [ "$applies_all" ] || has "$changes" apply || has "$changes" check; } || return 0
 	# The test that `run` generates reads none of the service's files, so it needs no view of them.
-	if is_independent && ! runs_early_command && ! has_image "$new" "$new"; then
+	if is_plain "$new" test; then
+		[ "$has_passed_plain_test" ] || run_step test "$releases/$new/commands/$svc/test" "$svc_test_timeout" / || return
+		has_passed_plain_test=1
+	elif is_independent && ! runs_early_command && ! has_image "$new" "$new"; then
 		run_step test "$releases/$new/commands/$svc/test" "$svc_test_timeout" /
 	else
 		run_incoming test "$svc_test_timeout"

@@ -11,12 +11,13 @@ list_processes() {
 	for path in $entries; do case ${path##*/} in grid.*.service) units=$units${path##*/}$nl ;; esac done
 }
 # Sets $stop_time to the time by which a step must be extended, if it stops the processes of release $1.
+# With $2, the stop is only noted for `report_kills`.
 allow_for_stop() {
 	local units
 	list_processes "$1"
 	stop_time=0
 	[ "$units" ] || return 0
-	read_stop_time $units
+	[ "${2-}" ] || read_stop_time $units
 	announce stop "$svc" "$stop_time"
 	stopped_units=$stopped_units$units stops_began=${stops_began:-$now}
 }

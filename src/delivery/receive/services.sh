@@ -42,7 +42,7 @@ apply_service() {
 	! has_step a || run_step apply "$releases/$1/commands/$svc/apply" "$apply_timeout" "$workdir" || status=1
 	end_apply "$1" $status
 }
-# Sets $workdir, $apply_timeout and $GRID_OVERLAP_STARTED.
+# Sets $workdir, $apply_timeout and $GRID_OVERLAP_STARTED. $2 is "plain" if the timeout need not cover a stop.
 begin_apply() {
 	local other="$old" is_bridged=""
 	GRID_OVERLAP_STARTED=""
@@ -51,7 +51,7 @@ begin_apply() {
 	! counts_overlap || read -r GRID_OVERLAP_STARTED <"$scratch/overlap.$svc"
 	[ "$1" = "$new" ] || other=$new
 	[ "$rolling_back" ] || apply_attempts="$apply_attempts $svc"
-	allow_for_stop "$other"
+	allow_for_stop "$other" "${2-}"
 	apply_timeout=$((svc_apply_timeout + stop_time))
 	set_aside_container_data "$other" "$1" || return 1
 	hand_over_data "$other" "$1" bridged && stop_processes "$other" "$1" || return 1

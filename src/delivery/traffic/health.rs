@@ -121,7 +121,9 @@ impl HealthTest {
                 .set("container_seconds", &CONTAINER_SECONDS.to_string())
                 .include(include_str!("containers.sh"));
         }
-        script.include(shell_library::BOOT_PORTS);
+        script
+            .include(shell_library::BOOT_PORTS)
+            .include(shell_library::UNIT_STATES);
         Some(Invocation::new(
             &script.text(include_str!("health.sh")).finish(),
             &arguments,

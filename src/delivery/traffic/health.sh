@@ -6,6 +6,32 @@ release=$GRID_RELEASE
 export GRID_READ_ONLY=1 GRID_ORDER="$1"
 shift
 
+# Sets $GRID_STEADY_UNITS to the units of the services "$@" that a check need not read again, for up to three seconds.
+# If the checks take longer, each reads its own units.
+find_steady_units() {
+	IFS=. read -r now _ </proc/uptime
+	if [ "${steady_until-}" ]; then
+		[ "$now" -lt "$steady_until" ] || GRID_STEADY_UNITS=""
+		return 0
+	fi
+	units=""
+	for name; do
+		{ read -r _ listed <"$release/commands/${name%:*}/processes"; } 2>/dev/null && units="$units $listed"
+	done
+	# shellcheck disable=SC2086 # unit names
+	set -- $units
+	GRID_STEADY_UNITS=$([ $# -lt 2 ] || print_unit_states "$@" 2>/dev/null |
+		awk '$2 == "active" && $3 == 0 && $4 == "enabled" { printf "%s ", $1 }')
+	export GRID_STEADY_UNITS
+	IFS=. read -r now _ </proc/uptime
+	steady_until=$((now + 3))
+}
+# Whether the check of $service only tests its units, and those are steady.
+has_steady_plain_check() {
+	{ read -r plain_steps <"$commands/independent" && read -r _ listed <"$commands/processes"; } 2>/dev/null || return 1
+	case " $plain_steps " in *" check "*) ;; *) return 1 ;; esac
+	for name in $listed; do case " $GRID_STEADY_UNITS" in *" $name "*) ;; *) return 1 ;; esac done
+}
 # Runs script $1, if it exists, with the input $2. Sets $output.
 passes() {
 	[ -f "$1" ] || return 0
@@ -20,7 +46,8 @@ is_healthy() {
 		cd "$GRID_RELEASE" 2>/dev/null || return 1
 	[ ! -L "$GRID_RELEASE" ] || { cd -P . && GRID_RELEASE=$PWD; }
 	output=$(observe_volumes "${release%/*}" "$service" 2>&1) || return 1
-	for step in require runtime check; do passes "$commands/$step" /dev/null || return 1; done
+	for step in require runtime; do passes "$commands/$step" /dev/null || return 1; done
+	has_steady_plain_check || passes "$commands/check" /dev/null || return 1
 	# A grant list that outlasted a rollback replaces that of the release.
 	lists=${release%/*}/lists
 	if [ -d "$lists" ] && list=$(readlink "$release") && list=$lists/${list##*/}/$service && [ -f "$list/list" ]; then
@@ -63,7 +90,8 @@ report_overdue_stop() {
 for subject; do
 	service=${subject%:*} limit=${subject#*:}
 	report_overdue_stop
-	{ is_healthy || { sleep 1 && is_healthy; }; } && serves_visitors && keeps_its_ports ||
+	find_steady_units "$@"
+	{ is_healthy || { sleep 1 && GRID_STEADY_UNITS="" && is_healthy; }; } && serves_visitors && keeps_its_ports ||
 		printf '%s\n' "$output" | sed "s/^/unhealthy $service /"
 done
 echo end
