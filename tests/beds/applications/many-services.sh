@@ -15,7 +15,7 @@ deploy() { # EXIT_CODE VERSION
   at box cat /srv/events >"$B/events"
 }
 all_run() { expect 20 at box pgrep -cfx "$1 infinity"; }
-most_in_flight() { awk '/^start/ && ++count > most { most = count } /^checked/ { count-- } END { print most }' "$B/events"; }
+most_in_flight() { awk '/^start s.[^05]/ && ++count > most { most = count } /^checked/ { count-- } END { print most }' "$B/events"; }
 
 machines box
 grid 0 init "$B/fresh"
@@ -31,7 +31,11 @@ grid 0 push --all
 cat >"$MESH/main.sh" <<'END'
 read -r version <version
 echo "start $1 $version" >>/srv/events
-case $version in "breaks-$1" | breaks-all) echo "$1 is broken" && exit 1 ;; esac
+case $version in
+"breaks-$1" | breaks-all) echo "$1 is broken" && exit 1 ;;
+"late-$1") for ((end = SECONDS + 5; SECONDS < end; )); do :; done && echo "$1 is broken" && exit 1 ;;
+"slow-$1") trap 'sleep 5; echo "stopped $1" >>/srv/events; exit' TERM && while :; do sleep 0.2; done ;;
+esac
 exec -a "$version" sleep infinity
 END
 for name in s{01..20}; do
@@ -41,8 +45,9 @@ node = "box"
 consumes = ["cache"]
 files = [{ path = "version", source = "version" }, { path = "main.sh", source = "main.sh" }]
 run.main = ["bash", "main.sh", "$name"]
-check = ["sh", "-c", "echo checked $name >>/srv/events"]
 END
+  # The watch stands for the check of the others.
+  [[ $name = s?[05] ]] || echo "check = ['sh', '-c', 'echo checked $name >>/srv/events']" >>"$MESH/mesh.toml"
 done
 earlier=$(reloads)
 deploy 0 first
@@ -56,13 +61,20 @@ seen "one reload served two pushes; the first service went alone, and then up to
 deploy 4 breaks-all
 expect "" grep "^start s[^0]\|^start s0[^1]" "$B/events"
 all_run second
-for name in s07 s20; do
-  deploy 4 "breaks-$name"
+for version in breaks-s07 late-s20; do
+  name=${version#*-}
+  deploy 4 "$version"
   says "$name is broken"
   says "grid.bed.$name.main.service exited"
   all_run second
 done
 seen "a bad shared change disturbed one service, and the failure of any one returned all to the old release"
+
+deploy 0 slow-s05
+deploy 0 second
+expect $'stopped s05\nstart s05 second' grep s05 "$B/events"
+all_run second
+seen "a service that was slow to stop started once"
 
 at box sh -c 'REDISCLI_AUTH=$(cat /etc/grid-servers/redis-6379/password) redis-cli CONFIG SET maxclients 2' >/dev/null
 grid 0 rotate --cut cache/s{01..20}
