@@ -1,5 +1,6 @@
 # shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2034,SC2086,SC2154,SC3043
-# Reports the files that $service has written outside `persist` and `caches`. Those that would stop a deploy are problems.
+# Reports the files that $service has written outside `persist` and `caches`.
+# Those that would stop a deploy are problems.
 
 # Prints the paths of the selected directory for which the receiver would refuse a new version.
 print_data_at_risk() {

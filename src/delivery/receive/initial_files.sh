@@ -8,7 +8,8 @@ keep_initial_files() {
 	local home="$staging"
 	! is_prebuilt || home=$releases/$new
 	set -- "$1" "$home/initial/services/$svc/$path"
-	has_service "$old_services" "$svc" && ! exists "$2" && make_private "$home/initial" && mkdir -p "${2%/*}" && mv -T -- "$1" "$2"
+	has_service "$old_services" "$svc" && ! exists "$2" && make_private "$home/initial" &&
+		mkdir -p "${2%/*}" && mv -T -- "$1" "$2"
 }
 # Sets $data to the real directory that has the data of $path, and $prefix to the path of that data within it.
 locate_initial_data() {
@@ -39,7 +40,8 @@ update_initial_file() {
 		make_private "$releases/$leaving/initial" && mkdir -p "${saved%/*}" && link_out "$data" "$relative" "$saved" &&
 			link_into "$data" "$relative" "$releases/$arriving/initial/$1"
 	elif [ -z "$rolling_back" ]; then
-		note "${1#services/"$svc"/} of $svc has changed on the machine, so it stays; delete it there to get the next version's" || :
+		local remedy="delete it there to get the next version's"
+		note "${1#services/"$svc"/} of $svc has changed on the machine, so it stays; $remedy" || :
 	fi
 }
 update_initial_path() {
@@ -51,7 +53,10 @@ update_initial_path() {
 	# A build may have rewritten a file.
 	[ -z "$files" ] || files=$(print_difference "$files" "$(print_modified "$source" "$releases/$arriving/sums" "$files")")
 	[ "$files" ] || return 0
-	locate_initial_data || { note "$path of $svc lies outside $root, so its delivered files are not updated" || :; return 0; }
+	locate_initial_data || {
+		note "$path of $svc lies outside $root, so its delivered files are not updated" || :
+		return 0
+	}
 	for file in $files; do update_initial_file "$file" || return 1; done
 }
 # Changes the files from their version in release $1 to that in release $2.

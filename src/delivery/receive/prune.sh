@@ -48,7 +48,8 @@ delete_directory() {
 		[ -z "$pinned" ] || { (cd "$directory" && delete_unpinned ""); true >"$record.time"; return 0; }
 	fi
 	discard "$directory"
-	for suffix in state time started next files sums built rewritten dependencies runtime system applying standby commands; do
+	for suffix in state time started next files sums built rewritten dependencies runtime system applying \
+		standby commands; do
 		[ ! -f "$record.$suffix" ] || discard "$record.$suffix"
 	done
 }
@@ -141,6 +142,13 @@ strip_release() {
 }
 
 replaced=- stale_secrets="" knows_secrets=""
+# The list is usually empty, and then not worth a process.
+read_stale_secrets() {
+	local line
+	while IFS= read -r line || [ "$line" ]; do
+		stale_secrets=$stale_secrets$line$nl
+	done <"$releases/$current/.stale-secrets"
+}
 # Runs once $new is current and applied. Safe to repeat.
 prune_releases() {
 	local active_services="$new_services" replaced stale_secrets="" knows_secrets="" all release
@@ -149,7 +157,7 @@ prune_releases() {
 	[ "$replaced" != "$current" ] && [ -d "$releases/$replaced" ] && [ ! -f "$releases/$replaced/.pruned" ] ||
 		replaced=-
 	read_line "$releases/$current/.stale-secrets"
-	[ "$first_line" != "$replaced" ] || knows_secrets=1 stale_secrets=$(cat "$releases/$current/.stale-secrets")
+	[ "$first_line" != "$replaced" ] || { knows_secrets=1 && read_stale_secrets; }
 	end_swaps
 	list_directory "$releases"
 	all=$entries

@@ -17,7 +17,8 @@ test_settings() {
 	# A server that does not answer is left to `apply` and the load.
 	for line in $(
 		trap - HUP PIPE
-		cd "$workdir" && GRID_RELEASE=$workdir timeout -k 5 "$svc_load_timeout" sh "$script" <"$releases/$new/$svc_list" 5>&- 6>&-
+		cd "$workdir" &&
+			GRID_RELEASE=$workdir timeout -k 5 "$svc_load_timeout" sh "$script" <"$releases/$new/$svc_list" 5>&- 6>&-
 	); do
 		has "$1" "${line%% *}" || continue
 		line=${line#* }

@@ -3,7 +3,8 @@
 former_ports=${known%.redis}.former-ports
 
 record_former_port() {
-	former=$(sed -n "s/^port='\([0-9]*\)'\$/\1/p" "${known%/setup/*}/current/commands/$service/load" 2>/dev/null | head -n 1)
+	former=$(sed -n "s/^port='\([0-9]*\)'\$/\1/p" "${known%/setup/*}/current/commands/$service/load" 2>/dev/null |
+		head -n 1)
 	[ "${former:-$port}" = "$port" ] ||
 		{ echo "$former" && cat "$former_ports" 2>/dev/null; } | sort -u | write_private "$former_ports" || exit
 }

@@ -10,7 +10,9 @@ sql_as_member() {
 		$1;
 		ROLLBACK"
 }
-print_account_sessions() { echo "pg_stat_activity WHERE usename = '$account' AND datname = :'db' AND backend_type = 'client backend'"; }
+print_account_sessions() {
+	echo "pg_stat_activity WHERE usename = '$account' AND datname = :'db' AND backend_type = 'client backend'"
+}
 # Ending such a statement would leave an invalid index, or a partition that is half detached.
 is_concurrent="(pid IN (SELECT pid FROM pg_stat_progress_create_index WHERE command LIKE '%CONCURRENTLY')
 	OR query ~* '(drop[[:space:]]+index|detach[[:space:]]+partition[^;]+)[[:space:]]+concurrently')"
