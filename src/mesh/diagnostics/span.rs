@@ -54,6 +54,8 @@ pub(crate) struct Problem {
     pub message: String,
     /// A suggested fix.
     pub help: Option<String>,
+    /// Gives the hint if `help` has none.
+    pub unknown_key: Option<Box<UnknownKey>>,
     /// Whether `help` repeats the value.
     pub has_correction: bool,
     /// Whether to mask the values in the excerpt, because they may include a secret.
@@ -63,6 +65,13 @@ pub(crate) struct Problem {
     pub is_recoverable: bool,
     /// Whether the checkout lacks a file that only a release needs.
     pub is_missing_source: bool,
+}
+
+/// The search for a similar key is slow, so it is left to the problems that are shown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct UnknownKey {
+    pub name: String,
+    pub known: [&'static [&'static str]; 2],
 }
 
 impl Problem {
@@ -93,10 +102,20 @@ impl Problem {
             span,
             message: message.into(),
             help: None,
+            unknown_key: None,
             has_correction: false,
             hidden: false,
             is_recoverable: false,
             is_missing_source: false,
+        }
+    }
+
+    /// Lets the hint name the one of the `known` keys that resembles `name`.
+    pub fn with_known_keys(self, name: &str, known: [&'static [&'static str]; 2]) -> Self {
+        let name = name.to_owned();
+        Self {
+            unknown_key: Some(Box::new(UnknownKey { name, known })),
+            ..self
         }
     }
 

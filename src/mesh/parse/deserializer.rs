@@ -10,7 +10,7 @@ use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
 use super::input::{Input, Keys, Table};
-use super::read_error::{Error, known_keys};
+use super::read_error::Error;
 use crate::mesh::diagnostics::span::{AT, Problem};
 
 /// Deserializes a value.
@@ -268,12 +268,10 @@ impl<'de> MapAccess<'de> for Entries<'_> {
                     Keys::Without(taken) => taken,
                     Keys::All | Keys::Only(_) => &[],
                 };
-                let known = self.fields.into_iter().flatten().chain(elsewhere);
-                self.state.unknown.borrow_mut().push(Problem::new(
-                    input.key,
-                    format!("unknown key `{name}`"),
-                    known_keys(name, known.copied()),
-                ));
+                let known = [self.fields.unwrap_or_default(), elsewhere];
+                let problem = Problem::bare(input.key, format!("unknown key `{name}`"));
+                let mut unknown = self.state.unknown.borrow_mut();
+                unknown.push(problem.with_known_keys(name, known));
                 continue;
             }
             self.current = Some((input, span.start));

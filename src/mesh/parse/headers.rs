@@ -9,6 +9,7 @@ use toml::de::DeValue;
 use super::input::{Input, Table};
 use super::raw;
 use super::raw::schema::keys_of;
+use super::source::MAX_ERRORS;
 use crate::mesh::diagnostics::span::{Problem, Span};
 use crate::types::nearest;
 
@@ -110,6 +111,7 @@ pub(crate) fn explain_dotted_names<T: JsonSchema>(
     let known = keys_of::<T>();
     let mut found: HashMap<Span, &mut Problem> = found
         .iter_mut()
+        .take(MAX_ERRORS)
         .map(|problem| (problem.span, problem))
         .collect();
     for (name, input) in tables {
@@ -131,11 +133,11 @@ pub(crate) fn explain_dotted_names<T: JsonSchema>(
 /// Rebuilds the part of a name after its first dot, from nested tables whose innermost has only `known` keys.
 fn rest_of_name(input: Input<'_>, known: &[String]) -> Option<String> {
     let is_known = |key: &str| known.iter().any(|known| known == key);
+    let mut name = input.name.to_owned();
+    let mut table = input.table("").ok()?;
     if nearest(input.name, known.iter().map(String::as_str)).is_some() {
         return None; // A known key, possibly misspelled.
     }
-    let mut name = input.name.to_owned();
-    let mut table = input.table("").ok()?;
     while let Some((key, child)) = table.entries().find(|(key, _)| !is_known(key)) {
         table = child.table("").ok()?;
         name = format!("{name}.{key}");

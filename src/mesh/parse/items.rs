@@ -9,7 +9,6 @@ use toml::de::DeTable;
 use super::input::{Input, Table};
 use super::misplaced_keys::top_level_hint;
 use super::raw::TOP;
-use super::read_error::known_keys;
 use super::source::Sources;
 use super::syntax::duplicate;
 use crate::mesh::diagnostics::span::{Problem, Span};
@@ -63,12 +62,11 @@ impl<'a> Items<'a> {
                         merge_named(&mut items.services, input, "a service", sources, problems)
                     }
                     _ => {
-                        let hint = top_level_hint(input, problems.len());
-                        problems.push(Problem::new(
-                            input.key,
-                            format!("unknown top-level key `{name}`"),
-                            hint.unwrap_or_else(|| known_keys(name, TOP.iter().copied())),
-                        ));
+                        let message = format!("unknown top-level key `{name}`");
+                        problems.push(Problem {
+                            help: top_level_hint(input, problems.len()),
+                            ..Problem::bare(input.key, message).with_known_keys(name, [TOP, &[]])
+                        });
                     }
                 }
             }

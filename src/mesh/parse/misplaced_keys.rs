@@ -100,7 +100,7 @@ fn kind_of(service: Table<'_>) -> Option<&str> {
 }
 
 /// Maximum number of keys that get a hint. Each lookup scans the keys of every table.
-const MAX_LOOKUPS: usize = 50;
+pub(super) const MAX_LOOKUPS: usize = 50;
 
 /// Adds the correct table or key name, if one is known, to each unknown-key problem.
 pub(crate) fn add_hints<'a>(

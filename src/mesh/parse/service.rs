@@ -9,6 +9,7 @@ use super::file::{FileSpans, files};
 use super::headers::{Section, explain_dotted_names};
 use super::input::{Input, Table, parse_name};
 use super::machine::Machines;
+use super::misplaced_keys::MAX_LOOKUPS;
 use super::raw::application::OrTable;
 use super::raw::schema::{kind_with, required_keys};
 use super::read_error::{listed, missing_key, nearest_of_many, quoted};
@@ -308,7 +309,7 @@ fn provides(
             Provider::read(&kind.value, reader)
                 .unwrap_or_else(|| Err(serde::de::Error::custom("unknown provider kind")))
         });
-        let found = problems.iter_mut().skip(read);
+        let found = problems.iter_mut().take(MAX_LOOKUPS).skip(read);
         add_kind_hints(rest, &kind.value, found);
         if provider.is_none() && !is_callee {
             // serde stops at the first missing key; report them all.

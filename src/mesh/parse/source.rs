@@ -10,6 +10,7 @@ use std::io::Read as _;
 use camino::{Utf8Path, Utf8PathBuf};
 
 use super::environment;
+use super::read_error::known_keys;
 use crate::mesh::diagnostics::span::{Problem, Span};
 use crate::mesh::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
 use crate::types::{Digest, EnvironmentName};
@@ -24,7 +25,7 @@ const MAX_FILE_BYTES: u64 = 8 * MIB;
 const MAX_TOTAL_BYTES: u64 = 64 * MIB;
 const MAX_FILES: usize = 1000;
 /// Maximum number of errors reported.
-const MAX_ERRORS: usize = 1000;
+pub(super) const MAX_ERRORS: usize = 1000;
 
 /// File contents by path, relative to the declaration's directory.
 pub(crate) type Texts = BTreeMap<Utf8PathBuf, String>;
@@ -187,7 +188,10 @@ impl Sources {
                     .get(problem.span.file)
                     .map(|source| source.position(problem.span, problem.hidden)),
                 message: problem.message,
-                help: problem.help,
+                help: problem.help.or_else(|| {
+                    let key = problem.unknown_key?;
+                    Some(known_keys(&key.name, key.known.concat().into_iter()))
+                }),
             })
             .collect();
         Diagnostics { errors, omitted }
