@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, OnceLock};
 
 use super::ComposeError;
+use super::firewall::ClientIndex;
 use super::rules::identities::Slowest;
 use super::rules::predecessors::serving_at_former_locations;
 use super::rules::rollouts::Goals;
@@ -47,6 +48,7 @@ pub struct World<'a> {
     pub(super) serving: OnceLock<Arc<ServingLists>>,
     pub(super) listings: OnceLock<Listings>,
     pub(super) tunnel_ends: OnceLock<Ends>,
+    pub(super) firewall_clients: OnceLock<ClientIndex>,
     lowest_serials: OnceLock<Slowest>,
 }
 
@@ -74,6 +76,7 @@ impl<'a> World<'a> {
             serving: OnceLock::new(),
             listings: OnceLock::new(),
             tunnel_ends: OnceLock::new(),
+            firewall_clients: OnceLock::new(),
         }
     }
 

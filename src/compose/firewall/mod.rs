@@ -2,6 +2,7 @@
 //!
 //! The service is not part of the mesh, because its placement follows from the machines' releases too.
 
+mod clients;
 mod ports;
 mod rules;
 mod unset;
@@ -9,6 +10,7 @@ mod unset;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+pub(super) use self::clients::ClientIndex;
 pub(crate) use self::ports::{callee_port_of, open_brokers};
 pub(crate) use self::rules::{Client, Rules};
 pub(crate) use self::unset::undecided_ports;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ports::{self, Port, PortKind};
-use super::unset;
+use super::{ClientIndex, unset};
 use crate::compose::World;
 use crate::compose::replacements::domains::route_of;
 use crate::compose::rules::grants;
@@ -80,25 +80,25 @@ impl<'a> Rules<'a> {
 
     /// The ports whose service has not left the machine.
     fn active_ports(&self) -> impl Iterator<Item = &Port> {
-        self.ports
-            .iter()
-            .filter(|port| self.machines(&port.service).contains(&self.node.name))
+        let (world, node) = (self.world, &self.node.name);
+        self.ports.iter().filter(move |Port { service, .. }| {
+            let declared = world.mesh.services.get(service);
+            declared.is_some_and(|service| service.nodes.contains(node))
+                || world.handovers().has_extra_route(service, node)
+                || world.uses.is_held_on(service, node)
+        })
+    }
+
+    fn index(&self) -> &'a ClientIndex {
+        let world = self.world;
+        world
+            .firewall_clients
+            .get_or_init(|| ClientIndex::of(world))
     }
 
     fn consumers(&self, provider: &ServiceName) -> BTreeSet<(&'a NodeName, &'a ServiceName)> {
-        let mut consumers = BTreeSet::new();
-        for (name, service) in &self.world.mesh.services {
-            if service.consumes.contains_key(provider) {
-                consumers.extend(service.nodes.iter().map(|node| (node, name)));
-            }
-        }
-        for (node, machine) in self.world.fleet {
-            let bound = machine
-                .possible()
-                .filter(|(_, held)| held.bindings.contains_key(provider));
-            consumers.extend(bound.map(|(name, _)| (node, name)));
-        }
-        consumers
+        let consumers = self.index().consumers.get(provider).into_iter().flatten();
+        consumers.map(|(node, name)| (node, name)).collect()
     }
 
     fn clients_of(&self, port: &Port) -> Vec<Client> {
@@ -197,11 +197,9 @@ impl<'a> Rules<'a> {
             sources.extend(sent.map(|sent| sent.at.address.as_str()));
         }
         let route = route_of(&port.service);
-        let others = self
-            .world
-            .mesh
-            .nodes
-            .values()
+        let relocated = self.index().relocated.iter();
+        let others = relocated
+            .filter_map(|node| self.world.mesh.nodes.get(node))
             .filter(|node| node.name != self.node.name && port.kind != PortKind::Cluster);
         for node in others {
             sources.extend(

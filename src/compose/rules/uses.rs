@@ -104,6 +104,13 @@ impl<'a> Uses<'a> {
         self.holders.get(service).into_iter().flatten().copied()
     }
 
+    /// Whether `node` is one of the [holders](Self::holders) of `service`.
+    pub fn is_held_on(&self, service: &ServiceName, node: &NodeName) -> bool {
+        self.holders
+            .get(service)
+            .is_some_and(|nodes| nodes.contains(node))
+    }
+
     /// Whether any consumer is bound to `provider`.
     pub fn is_bound_to(&self, provider: &ServiceName) -> bool {
         self.machines
