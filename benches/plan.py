@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Compares the time of `grid plan` on a mesh with its time on one that is ten times as large.
 
+The last rows time the refusal of 200,000 unknown keys.
+
 GRID=PROGRAM selects the program to measure, and GRID_BASELINE=PROGRAM adds an earlier build.
 """
 
@@ -132,6 +134,26 @@ def measure(program: str, scenario: str, size: int, repetitions: int) -> float:
         return min(mesh.time_plan() for _ in range(repetitions))
 
 
+UNKNOWN_KEYS = 200_000
+# The header of each table, and the number of tables among which the keys are divided.
+UNKNOWN_KEY_PLACES = {
+    "a machine": ("[nodes.m{}]\n", 1),
+    "many services": ("[services.s{}]\n", 20_000),
+    "a provider": ("[services.s{}.provides]\nkind = 'postgresql'\n", 1),
+}
+
+
+def time_refusal(program: str, header: str, tables: int) -> float:
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as directory:
+        mesh = Mesh(program, Path(directory))
+        keys = "".join(f"key{number} = 1\n" for number in range(UNKNOWN_KEYS // tables))
+        mesh.declare(0, "".join(header.format(number) + keys for number in range(tables)))
+        started = time.monotonic()
+        with contextlib.suppress(subprocess.CalledProcessError):
+            mesh.grid("plan")
+        return time.monotonic() - started
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--size", type=int, default=30)
@@ -146,6 +168,9 @@ def main() -> None:
             sizes = (arguments.size, arguments.size * 10)
             small, large = (measure(os.path.abspath(program), scenario, size, arguments.repetitions) for size in sizes)
             print(f"{scenario:27} {name:8} {small:7.3f} s {large:7.3f} s  ratio {large / small:.1f}", flush=True)
+    for place, (header, tables) in UNKNOWN_KEY_PLACES.items():
+        seconds = time_refusal(os.path.abspath(programs["grid"]), header, tables)
+        print(f"unknown keys in {place:20} {seconds:7.3f} s", flush=True)
 
 
 if __name__ == "__main__":

@@ -116,6 +116,18 @@ impl Schedule {
         self.waves.insert(service.clone(), wave);
     }
 
+    /// Lets `nodes` restart `service`, as their waves will.
+    pub fn open_restarts(
+        &mut self,
+        service: &ServiceName,
+        nodes: impl IntoIterator<Item = NodeName>,
+    ) {
+        if let Some(wave) = self.restarts.get_mut(service) {
+            wave.nodes.extend(nodes);
+            wave.deferred.retain(|node| !wave.nodes.contains(node));
+        }
+    }
+
     pub fn without_waves(&self) -> Self {
         let mut closed = Self {
             waves: BTreeMap::new(),

@@ -9,6 +9,7 @@ mod early_logins;
 mod early_sessions;
 mod exposures;
 mod fence;
+mod forecasts;
 mod former_secrets;
 mod haproxy_draining;
 mod haproxy_ties;

@@ -78,12 +78,8 @@ impl Planner<'_> {
             if nodes.is_empty() {
                 continue;
             }
-            let restarts = self.progress.rollout.restarts.get(&name);
             let has_failed = self.progress.rollout.has_failed_restart(&name);
-            let restarted = restarts.into_iter().flat_map(|restarts| &restarts.nodes);
-            let done = restarted
-                .filter(|node| !pending.nodes.contains(*node))
-                .count();
+            let done = self.count_restarted(&name, &pending.nodes);
             let size = if inputs.is_some() || has_failed || version_wave.is_some() {
                 0
             } else {
@@ -103,6 +99,29 @@ impl Planner<'_> {
             waves.insert(name, wave);
         }
         (waves, halts)
+    }
+
+    fn count_restarted(&self, name: &ServiceName, pending: &BTreeSet<NodeName>) -> usize {
+        let restarts = self.progress.rollout.restarts.get(name);
+        let restarted = restarts.into_iter().flat_map(|restarts| &restarts.nodes);
+        restarted.filter(|node| !pending.contains(*node)).count()
+    }
+
+    /// The machines of the open wave of restarts of `name`, and of those that follow if it succeeds.
+    pub fn upcoming_restarts(&self, name: &ServiceName) -> Vec<BTreeSet<NodeName>> {
+        let Some(open) = self.state.schedule().restarts.get(name) else {
+            return Vec::new();
+        };
+        let mut later: Vec<_> = open.deferred.iter().cloned().collect();
+        later.sort_by_key(|node| !self.options.names(node));
+        let mut done = self.count_restarted(name, &(&open.nodes | &open.deferred));
+        let (mut later, mut wave, mut waves) = (later.into_iter(), open.nodes.clone(), Vec::new());
+        while !wave.is_empty() {
+            done += wave.len();
+            waves.push(wave);
+            wave = later.by_ref().take(self.wave_size(name, done)).collect();
+        }
+        waves
     }
 
     /// Looks up the policy, which sizes the waves of versions, restarts and repairs alike.

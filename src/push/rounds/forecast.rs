@@ -1,86 +1,149 @@
-//! Plans the middle waves of a rollout together, in a dry run. Planning each by itself surveys the mesh once a wave.
+//! Plans the middle waves of rollouts together, in a dry run. Planning each by itself composes the mesh once a wave.
 //!
-//! The batches equal those of a push, since every send of a dry run succeeds and these sends affect no other machine.
+//! The batches equal those of a push, since every send of a dry run succeeds. A wave changes no other machine than its
+//! *followers*, such as the balancer that lists it, so only those are composed again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::early_builds::planning::WAVES_AHEAD;
-use crate::compose::World;
+use super::upcoming::acknowledge;
+use crate::compose::schedule::Schedule;
 use crate::data::tracking;
 use crate::delivery::Dispatch;
 use crate::provision;
-use crate::push::batch::{Batch, Send};
+use crate::push::batch::{Batch, Deferral, Send};
+use crate::push::cached_state::CachedState;
 use crate::push::planner::Planner;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
-use crate::push::survey::survey;
+use crate::push::survey::{Survey, survey};
 use crate::push::traffic::planning::Balancers;
 use crate::state::persist;
+use crate::store::State;
 use crate::types::{NodeName, ServiceName};
 
 /// The first wave may migrate and the last one ends the rollout, so neither is part of a forecast.
 const MIN_MIDDLE_WAVES: usize = 2;
 
+type Nodes = BTreeSet<NodeName>;
+/// By service: the open wave, and those that follow it.
+type Waves = BTreeMap<ServiceName, Vec<Nodes>>;
+
 impl Planner<'_> {
     /// A forecast without batches tells the push to plan the waves one by one.
     pub fn forecast_waves(&self) -> Option<Forecast> {
-        let name = self.only_rollout()?;
+        let (services, followers) = self.only_rollouts()?;
+        let upcoming = |name: &ServiceName| {
+            if self.state.schedule().waves.contains_key(name) {
+                (name.clone(), self.upcoming_waves(name, usize::MAX))
+            } else {
+                (name.clone(), self.upcoming_restarts(name))
+            }
+        };
+        let waves = services.iter().map(upcoming).collect();
         Some(Forecast {
-            service: name.clone(),
-            batches: self.middle_batches(name).unwrap_or_default(),
+            batches: self.middle_batches(&waves, &followers).unwrap_or_default(),
+            schedule: self.opened(&waves, usize::MAX),
+            services,
         })
     }
 
-    /// The service whose next wave is all the work that a dry run has.
-    fn only_rollout(&self) -> Option<&ServiceName> {
+    /// The services whose next waves are all the work that a dry run has, and the other machines that are behind.
+    fn only_rollouts(&self) -> Option<(BTreeSet<ServiceName>, Nodes)> {
         let (schedule, progress) = (self.state.schedule(), self.progress);
-        let (name, wave) = schedule.waves.first_key_value()?;
-        let is_only_work = self.inputs.remote.machines.is_dry_run()
-            && schedule.waves.len() == 1
-            && schedule.restarts.keys().all(|other| other == name)
-            && !wave.migrates
+        if !self.inputs.remote.machines.is_dry_run() {
+            return None;
+        }
+        let restarts = schedule.restarts.iter();
+        let restarts = restarts.filter(|(_, wave)| !wave.nodes.is_empty());
+        let restarted = restarts.map(|(name, _)| name);
+        let services: BTreeSet<_> = schedule.waves.keys().chain(restarted).cloned().collect();
+        let is_between_waves = !services.is_empty()
+            && !schedule.waves.values().any(|wave| wave.migrates)
             && progress
                 .round
                 .current()
                 .is_some_and(|round| round.pending.is_empty())
             && progress.failed.is_empty()
             && !progress.round.has_released()
-            && !progress.rounds.forecasts.contains(name)
-            && self.next_targets() == (wave.nodes.clone(), BTreeSet::new());
-        is_only_work.then_some(name)
+            && !progress.rounds.forecasts.contains(&services);
+        let (pending, awaited) = is_between_waves.then(|| self.next_targets())?;
+        let (due, followers): (Nodes, Nodes) = pending
+            .into_iter()
+            .partition(|node| schedule.is_in_wave(node));
+        let mut waved = self
+            .mesh
+            .nodes
+            .keys()
+            .filter(|node| schedule.is_in_wave(node));
+        // Only the test of the last wave puts the followers in a batch of their own.
+        let is_only_work = awaited.is_empty()
+            && waved.all(|node| due.contains(node))
+            && (followers.is_empty() || (services.len(), self.gates().len()) == (1, 1));
+        is_only_work.then_some((services, followers))
     }
 
-    fn middle_batches(&self, name: &ServiceName) -> Option<Vec<Batch>> {
-        let waves = self.upcoming_waves(name, usize::MAX);
-        let (_, middle) = waves
-            .split_last()
-            .filter(|(_, middle)| middle.len() >= MIN_MIDDLE_WAVES)?;
+    /// The schedule in which the first `count` waves of each service are open at once.
+    fn opened(&self, waves: &Waves, count: usize) -> Schedule {
         let mut schedule = self.state.schedule().clone();
-        schedule.open_wave(name, waves.iter().flatten().cloned());
-        let world = self.state.world(self.mesh).with_schedule(&schedule);
-        let mut all = Batch::default();
-        for node in middle.iter().flatten() {
-            self.add_plain_send(&world, node, &mut all)?;
+        for (name, waves) in waves {
+            let nodes = waves.iter().take(count).flatten().cloned();
+            if schedule.waves.contains_key(name) {
+                schedule.open_wave(name, nodes);
+            } else {
+                schedule.open_restarts(name, nodes);
+            }
         }
-        if !self.needs_no_other_step(&all) || !self.affects_no_other_machine(name, &all.sends) {
+        schedule
+    }
+
+    fn middle_batches(&self, waves: &Waves, followers: &Nodes) -> Option<Vec<Batch>> {
+        let count = waves.values().map(Vec::len).min()?.checked_sub(1)?;
+        let rounds = rounds_of(waves).filter(|_| count >= MIN_MIDDLE_WAVES)?;
+        if !rounds.iter().all(|nodes| nodes.is_disjoint(followers)) {
             return None;
         }
-        let soaks = self.soaks_after(all.sends.first()?);
-        let mut sends = all.sends.into_iter().map(|send| Send {
-            soaks: soaks.clone(),
-            ..send
-        });
+        let mut state = CachedState::new(State::clone(self.state), self.options);
+        state.set_schedule(self.opened(waves, usize::MAX), Survey::new());
+        let ahead = Planner::new(self.inputs, &state, self.progress);
+        let planned = ahead.wave_batches(waves, &rounds, count)?;
         let mut batches = Vec::new();
-        for (index, wave) in middle.iter().enumerate() {
-            let sends: Vec<_> = sends.by_ref().take(wave.len()).collect();
+        for wave in planned {
+            if !followers.is_empty() {
+                let ahead = Planner::new(self.inputs, &state, self.progress);
+                let batch = ahead.follower_batch(followers, waves.keys().next()?, &wave)?;
+                acknowledge(state.edit(), &batch.sends);
+                batches.push(batch);
+            }
+            acknowledge(state.edit(), &wave.sends);
+            batches.push(wave);
+        }
+        self.affects_only(followers, &state, &self.opened(waves, count))
+            .then_some(batches)
+    }
+
+    /// The batches of the first `count` of the `rounds`, all of which are open in this planner's schedule.
+    fn wave_batches(&self, waves: &Waves, rounds: &[Nodes], count: usize) -> Option<Vec<Batch>> {
+        let all = self.plain_batch(rounds.iter().take(count).flatten())?;
+        // The services that build early are those of a batch's first machine.
+        let builds = all
+            .sends
+            .iter()
+            .any(|send| !send.built_services().is_empty());
+        let are_in_step = waves.values().all(|waves| waves == rounds);
+        if all.sends.iter().any(|send| !send.tasks.reloads.is_empty()) || (builds && !are_in_step) {
+            return None;
+        }
+        let (mut sends, mut batches) = (all.sends.into_iter(), Vec::new());
+        for (index, nodes) in rounds.iter().take(count).enumerate() {
+            let sends: Vec<_> = sends.by_ref().take(nodes.len()).collect();
             let first_unbuilt = if index == 0 { 1 } else { index + WAVES_AHEAD };
-            let ahead = waves
-                .iter()
-                .take(index + 1 + WAVES_AHEAD)
-                .skip(first_unbuilt);
+            let later = rounds.iter().take(index + 1 + WAVES_AHEAD);
+            let later = later.skip(first_unbuilt).flatten();
+            let later = later.filter(|node| self.state.schedule().is_in_version_wave(node));
             batches.push(Batch {
                 round: self.progress.round.number() + 1 + index,
-                early_builds: self.early_builds_on(&world, sends.first()?, ahead.flatten()),
+                early_builds: self.early_builds_on(self.world(), sends.first()?, later),
                 sends,
                 ..Batch::default()
             });
@@ -88,11 +151,34 @@ impl Planner<'_> {
         Some(batches)
     }
 
-    /// `None` if the send to `node` may have to wait, or to be planned again.
-    fn add_plain_send(&self, world: &World<'_>, node: &NodeName, batch: &mut Batch) -> Option<()> {
-        self.add_send(world, node, batch);
-        let send = batch.sends.last_mut().filter(|send| send.node() == node)?;
-        send.tasks = self.tasks(send);
+    /// The sends that go while `wave` waits for the test of the earlier waves of `name`.
+    fn follower_batch(&self, followers: &Nodes, name: &ServiceName, wave: &Batch) -> Option<Batch> {
+        let batch = self.plain_batch(followers)?;
+        let waits = |send: &Send| (send.node().clone(), Deferral::AfterHealthTest(name.clone()));
+        let drains_none = batch.sends.iter().all(|send| send.tasks.drains.is_empty());
+        drains_none.then(|| Batch {
+            round: wave.round,
+            deferred: wave.sends.iter().map(waits).collect(),
+            ..batch
+        })
+    }
+
+    /// One send to each of `nodes`. `None` if one of them may have to wait, or to be planned again.
+    fn plain_batch<'n>(&self, nodes: impl IntoIterator<Item = &'n NodeName>) -> Option<Batch> {
+        let mut batch = Batch::default();
+        for node in nodes {
+            self.add_send(self.world(), node, &mut batch);
+            let send = batch.sends.last_mut().filter(|send| send.node() == node)?;
+            (send.tasks, send.soaks) = (self.tasks(send), self.soaks_after(send));
+            if !self.is_plain(send) {
+                return None;
+            }
+        }
+        self.needs_no_other_step(&batch).then_some(batch)
+    }
+
+    fn is_plain(&self, send: &Send) -> bool {
+        let (world, node) = (self.world(), send.node());
         let mut held = send.base.iter().flat_map(|base| &base.services);
         let keeps_paths = held.all(|(name, old)| {
             let new = send.bundle.manifest.services.get(name);
@@ -100,16 +186,14 @@ impl Planner<'_> {
                 old.command(name, persist::FILE) == new.command(name, persist::FILE)
             })
         });
-        let is_plain = keeps_paths
+        keeps_paths
             && send.waits.is_empty()
-            && send.tasks.reloads.is_empty()
             && !send.closes_account()
             && !world.is_uncertain(node)
-            && world.machine(node).rolled_back != Some(send.bundle.digest);
-        is_plain.then_some(())
+            && world.machine(node).rolled_back != Some(send.bundle.digest)
     }
 
-    /// Whether the sends need no account and no inspection, and another machine serves during all of their drains.
+    /// Whether the sends need no account, login test or inspection, and another machine serves during all of their drains.
     fn needs_no_other_step(&self, batch: &Batch) -> bool {
         let nodes: BTreeSet<_> = batch.sends.iter().map(|send| send.node().clone()).collect();
         let drained: BTreeSet<_> = batch
@@ -118,26 +202,26 @@ impl Planner<'_> {
             .flat_map(|send| send.tasks.drains.keys())
             .collect();
         provision::wanted_by(self.mesh, &self.state.provisions, &nodes).is_empty()
+            && self
+                .trials_before(self.world(), &batch.sends, BTreeSet::new)
+                .is_none()
             && self.data_steps_before(batch).is_empty()
             && drained
                 .iter()
                 .all(|name| !self.serving(name, Balancers::Every).is_subset(&nodes))
     }
 
-    /// Whether the acknowledgements of `sends` leave their machines current, and all others as they are.
-    fn affects_no_other_machine(&self, name: &ServiceName, sends: &[Send]) -> bool {
-        let state = self.state_after(sends);
-        let nodes: BTreeSet<_> = sends.iter().map(Send::node).collect();
-        let mut schedule = self.state.schedule().clone();
-        schedule.open_wave(name, nodes.iter().copied().cloned());
+    /// Whether `state` has the waves of `schedule` current, and all other machines but the `followers` as they are now.
+    fn affects_only(&self, followers: &Nodes, state: &State, schedule: &Schedule) -> bool {
         let before = self.state.survey(self.mesh, self.composer);
         let after = survey(
             self.composer,
-            &state.world(self.mesh).with_schedule(&schedule),
+            &state.world(self.mesh).with_schedule(schedule),
         );
-        tracking::track(self.mesh, &state) == state.deployments.data
-            && after.iter().all(|(node, summary)| {
-                if nodes.contains(node) {
+        let mut others = after.iter().filter(|(node, _)| !followers.contains(*node));
+        tracking::track(self.mesh, state) == state.deployments.data
+            && others.all(|(node, summary)| {
+                if schedule.is_in_wave(node) {
                     !summary.is_behind()
                 } else {
                     before
@@ -148,15 +232,30 @@ impl Planner<'_> {
     }
 }
 
-/// The next waves of a service, each of which is a round.
+/// The machines of each round. `None` if a machine would get sends in two.
+fn rounds_of(waves: &Waves) -> Option<Vec<Nodes>> {
+    let mut rounds = vec![Nodes::new(); waves.values().map(Vec::len).max()?];
+    for waves in waves.values() {
+        for (round, wave) in rounds.iter_mut().zip(waves) {
+            round.extend(wave.iter().cloned());
+        }
+    }
+    let mut seen = BTreeSet::new();
+    let is_once = rounds.iter().flatten().all(|node| seen.insert(node));
+    is_once.then_some(rounds)
+}
+
+/// The next waves of some services, each of which is a round.
 pub(in crate::push) struct Forecast {
-    pub service: ServiceName,
-    pub batches: Vec<Batch>,
+    services: BTreeSet<ServiceName>,
+    /// Has all of the waves open.
+    schedule: Schedule,
+    batches: Vec<Batch>,
 }
 
 impl Step for Forecast {
     fn key(&self) -> StepKey {
-        StepKey::repeatable(&self.service)
+        StepKey::repeatable(&self.services)
     }
 
     fn describe(&self) -> Description<'_> {
@@ -164,7 +263,10 @@ impl Step for Forecast {
     }
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, couriers: &mut dyn Dispatch) -> StepResult {
-        run.progress.rounds.forecasts.insert(self.service);
+        run.progress.rounds.forecasts.insert(self.services);
+        if !self.batches.is_empty() {
+            run.state.set_schedule(self.schedule, Survey::new());
+        }
         for batch in self.batches {
             run.run_batch(batch, couriers)?;
         }

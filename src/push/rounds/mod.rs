@@ -18,6 +18,6 @@ use crate::types::ServiceName;
 pub(super) struct RoundProgress {
     /// The services whose early build was planned.
     built_early: Subjects,
-    /// The services whose remaining waves a dry run has tried to plan together.
-    forecasts: BTreeSet<ServiceName>,
+    /// Each group of services whose remaining waves a dry run has tried to plan together.
+    forecasts: BTreeSet<BTreeSet<ServiceName>>,
 }

@@ -30,7 +30,8 @@ impl Planner<'_> {
             return Vec::new();
         }
         let postponed = self.postponed(&candidates, &batch.awaited);
-        let state = self.state_after(&batch.sends);
+        let mut state = State::clone(self.state);
+        acknowledge(&mut state, &batch.sends);
         let world = state.world(self.mesh).with_schedule(self.state.schedule());
         candidates
             .iter()
@@ -60,18 +61,16 @@ impl Planner<'_> {
             .cloned()
             .collect()
     }
+}
 
-    /// The state once all of `sends` are acknowledged.
-    pub fn state_after(&self, sends: &[Send]) -> State {
-        let mut state = State::clone(self.state);
-        for send in sends {
-            let sent = Sent::acknowledged(
-                Arc::clone(&send.bundle.manifest),
-                Location::of(&send.target.node),
-            );
-            state.fleet.entry(send.node().clone()).or_default().sent = Some(sent);
-        }
-        state
+/// Gives `state` the acknowledgements of `sends`.
+pub(super) fn acknowledge(state: &mut State, sends: &[Send]) {
+    for send in sends {
+        let sent = Sent::acknowledged(
+            Arc::clone(&send.bundle.manifest),
+            Location::of(&send.target.node),
+        );
+        state.fleet.entry(send.node().clone()).or_default().sent = Some(sent);
     }
 }
 
