@@ -4,6 +4,7 @@
 #   GRID=PROGRAM benches/backup.sh [MEBIBYTES]           pg_dump, by default of 1024 MiB
 #   GRID=PROGRAM benches/backup.sh bucket [MEBIBYTES]    the same to MinIO, against `| rclone rcat`
 #   GRID=PROGRAM benches/backup.sh redis [KEYS]          redis-cli --rdb, by default of a million keys, and of a tenth
+#   GRID=PROGRAM benches/backup.sh databases [COUNT]     the CPU time of pg_dumpall, by default for 21 empty databases
 #
 # Needs root, the programs of tests/setup, and three times the size in temporary space. `bucket` also needs rclone.
 . "$(dirname "$0")/../tests/beds/support/bed.sh"
@@ -67,6 +68,33 @@ END
     at box admin-cli -e EVAL "$fill" 0 "$keys" >/dev/null
     within 300 is_idle
     compare "$keys keys, redis-cli --rdb" "root@$(address box) admin-cli --rdb -"
+  done
+elif [ "${1-}" = databases ]; then
+  # shellcheck source=tests/beds/support/bare.sh
+  . "$BEDS/support/bare.sh"
+  machines box
+  grid 0 init "$B/fresh"
+  {
+    mesh_head
+    printf '%s\n' '[nodes]' "box = { address = '$(address box)', user = 'root' }" '[services]'
+    echo "db = { node = 'box', packages = ['postgresql'], provides = { kind = 'postgresql', host = '127.0.0.1' } }"
+    for number in $(seq "${2:-21}"); do echo "app$number = { node = 'box', consumes = ['db'], apply = ['true'] }"; done
+  } >"$MESH/mesh.toml"
+  grid 0 push --all
+  cpu_seconds() { # COMMAND...: on both machines
+    python3 -c 'import resource, subprocess, sys
+used = lambda: int(open(sys.argv[1]).readline().split()[1]) / 1e6 + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+before = used()
+subprocess.run(sys.argv[2:], stdout=sys.stderr, check=True)
+print(f"{used() - before:.2f}")' "$(findmnt -nf -t cgroup2 -o TARGET)/$BM_PREFIX-box/cpu.stat" "$@" 2>"$OUT" || fail "$* failed"
+  }
+  peer="ssh -i $HOME/.ssh/id_ed25519 -o UserKnownHostsFile=$HOME/.ssh/known_hosts root@$(address box)"
+  peer+=" runuser -u postgres -- pg_dumpall | age -r $recipient $sink"
+  for _ in 1 2 3; do
+    clear_place
+    echo "$(cpu_seconds bash -o pipefail -c "$peer") $(cpu_seconds "$GRID" --mesh "$MESH" backup db "$place/grid.age")" \
+      "$(cpu_seconds "$GRID" --mesh "$MESH" backup --all "$B/all")" |
+      awk '{ printf "pg_dumpall | age: %s s   backup db: %s s   backup --all: %s s   ratio %.2f\n", $1, $2, $3, $2 / $1 }'
   done
 else
   BED_VARIANT=postgresql

@@ -2,12 +2,12 @@
 //!
 //! No other module contacts a machine about data, so `grid plan` and the simulation see every action.
 
-use std::io::Write;
+use std::io::{self, Write};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use super::Result;
 use super::decision::Assumption;
+use super::{DataError, Result};
 use crate::compose::sources::Sources;
 use crate::delivery::exec::InputEvent;
 use crate::delivery::invocation::ScriptExit;
@@ -276,6 +276,12 @@ pub(crate) struct Request<'a> {
 /// The input of an action. It is incomplete unless it ends with [`InputEvent::End`].
 pub(crate) type InputQueue = mpsc::Receiver<InputEvent>;
 
+/// Takes the outputs of several actions in turn.
+pub(crate) trait Outputs: Write {
+    /// Ends the output of one action. An error stops the later ones.
+    fn end(&mut self, exit: ScriptExit) -> io::Result<()>;
+}
+
 pub(crate) trait DataMachines: Send + Sync {
     /// Runs an action. An error means that its outcome is unknown.
     fn run_action(
@@ -284,6 +290,15 @@ pub(crate) trait DataMachines: Send + Sync {
         input: Option<InputQueue>,
         output: &mut dyn Write,
     ) -> Result<ScriptExit>;
+
+    /// Runs actions that only read and take no input, in order. An error concerns the first one that has not ended.
+    fn run_actions(&self, requests: &[Request<'_>], outputs: &mut dyn Outputs) -> Result<()> {
+        for request in requests {
+            let exit = self.run_action(*request, None, outputs)?;
+            outputs.end(exit).map_err(DataError::Io)?;
+        }
+        Ok(())
+    }
 
     /// The substitute for inspections, if no machine is contacted.
     fn assumption(&self) -> Option<Assumption> {

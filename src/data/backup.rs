@@ -6,13 +6,15 @@
 use std::io::{self, Read, Write};
 use std::slice;
 
-use super::action::{Action, Call, CopyRole, new_tag};
+use super::action::{Action, Call, CopyRole, Outputs, new_tag};
 use super::archive::{Entry, FILES, Header, Writer};
-use super::control::{DataControl, Defects, Observations};
+use super::control::{DataControl, Defects, Observations, ask_each};
 use super::event::Phase;
 use super::inventory::{Dataset, Inventory};
+use super::streams::Interruptible;
 use super::transfer::Ledger;
 use super::{DataError, Result, schema};
+use crate::delivery::invocation::ScriptExit;
 use crate::delivery::sanitize;
 use crate::mesh::Recipient;
 use crate::state::data::{Item, LiveCopy, Part, Place};
@@ -123,6 +125,7 @@ impl DataControl<'_> {
         survey: &mut Survey,
     ) {
         self.note_empty_databases(inventory, place, found);
+        let mut live = Vec::new();
         for copy in inventory
             .records
             .copies
@@ -137,15 +140,22 @@ impl DataControl<'_> {
                 continue;
             }
             for dataset in inventory.datasets_of(copy) {
-                let source = require_live(copy, dataset, found)
-                    .and_then(|()| self.is_empty(place, &dataset.item, found))
-                    .and_then(|is_empty| {
-                        self.describe(inventory, place, dataset, will_stop, is_empty)
-                    });
-                match source {
-                    Ok(source) => survey.sources.push(source),
+                let is_empty = require_live(copy, dataset, found)
+                    .and_then(|()| self.is_empty(place, &dataset.item, found));
+                match is_empty {
+                    Ok(is_empty) => live.push((dataset, is_empty)),
                     Err(cause) => survey.failures.push(cause),
                 }
+            }
+        }
+        let items: Vec<_> = live.iter().map(|(dataset, _)| &dataset.item).collect();
+        let descriptions = self.describe(place, &items, will_stop);
+        for ((dataset, is_empty), described) in live.into_iter().zip(descriptions) {
+            match described
+                .and_then(|found| self.source(inventory, place, dataset, is_empty, found))
+            {
+                Ok(source) => survey.sources.push(source),
+                Err(cause) => survey.failures.push(cause),
             }
         }
     }
@@ -164,20 +174,31 @@ impl DataControl<'_> {
 
     fn describe(
         &self,
+        place: &Place,
+        items: &[&Item],
+        will_stop: bool,
+    ) -> Vec<Result<(String, Defects)>> {
+        // The script would warn of files that are in use.
+        if will_stop && place.server.is_none() {
+            return items
+                .iter()
+                .map(|_| Ok((FILES.to_owned(), Defects::new())))
+                .collect();
+        }
+        let call = |item| Call::new(Action::Describe, place, slice::from_ref(item));
+        let calls: Vec<_> = items.iter().map(|item| (*self, call(*item))).collect();
+        ask_each(&calls)
+    }
+
+    fn source(
+        &self,
         inventory: &Inventory<'_>,
         place: &Place,
         dataset: &Dataset,
-        will_stop: bool,
         is_empty: bool,
+        (description, defects): (String, Defects),
     ) -> Result<Source> {
         let item = &dataset.item;
-        let (description, defects) = match item {
-            // The script would warn of files that are in use.
-            Item::Path(_) if will_stop => (FILES.to_owned(), Defects::new()),
-            _ => {
-                self.ask_with_defects(Call::new(Action::Describe, place, slice::from_ref(item)))?
-            }
-        };
         if description.trim().is_empty() {
             return Err(DataError::Missing(format!(
                 "{} does not exist on {place}",
@@ -214,11 +235,7 @@ impl DataControl<'_> {
     ) -> Result<()> {
         let mut writer = Writer::new(output, recipients, header).map_err(write_error)?;
         for sources in sources.chunk_by(|one, other| one.place == other.place) {
-            let mut dump = || {
-                sources
-                    .iter()
-                    .try_for_each(|source| self.dump(source, &mut writer, progress))
-            };
+            let mut dump = || self.dump(sources, &mut writer, progress);
             match &mut ledger {
                 Some(ledger) => {
                     self.transfer(ledger, "backup", part(sources).as_slice(), |_, _| dump())?
@@ -231,29 +248,30 @@ impl DataControl<'_> {
 
     fn dump(
         &self,
-        source: &Source,
+        sources: &[Source],
         writer: &mut Writer<impl Write>,
         progress: &mut Progress,
     ) -> Result<()> {
-        let call = Call::new(Action::Dump, &source.place, slice::from_ref(&source.item));
-        let mut defects = self.stream(call, writer)?;
-        progress
-            .sizes
-            .push(writer.end_entry().map_err(write_error)?);
-        defects.retain(|defect| !source.defects.contains(defect));
-        for defect in source.defects.iter().chain(&defects) {
-            match defect.strip_prefix(CHANGING_FILE) {
-                Some(file) => progress.changing_files.push(format!(
-                    "{file} of {} on {} kept changing while it was read, so its copy may be torn; back up with --stop",
-                    self.service.name, source.place.node
-                )),
-                None => progress.defects.push(format!(
-                    "{} will not restore as it is: {defect}",
-                    source.entry
-                )),
-            }
-        }
-        Ok(())
+        let requests: Vec<_> = sources
+            .iter()
+            .map(|source| self.request(source.dump_call()))
+            .collect();
+        let mut dumps = Dumps {
+            control: self,
+            left: sources.iter(),
+            writer,
+            progress,
+            failure: None,
+        };
+        let Err(error) = self.machines.run_actions(&requests, &mut dumps) else {
+            return Ok(());
+        };
+        let error = match (dumps.failure, dumps.left.next()) {
+            (Some(failure), _) => failure,
+            (None, Some(source)) => self.action_error(source.dump_call(), error),
+            (None, None) => error,
+        };
+        Err(self.stream_error(error))
     }
 
     /// Restores `dump` into a scratch place beside its `source`, and removes it again.
@@ -278,6 +296,75 @@ impl DataControl<'_> {
             Some("rehearsed") => Ok(()),
             _ => Err(self.error(call, "the script did not confirm the result")),
         }
+    }
+}
+
+/// Describes the files that each service has written at its place outside `persist`.
+pub(crate) fn review_files(services: &[(DataControl<'_>, &Place)]) -> Vec<Result<Defects>> {
+    let calls: Vec<_> = services
+        .iter()
+        .map(|(control, place)| (*control, Call::new(Action::ReviewFiles, place, &[])))
+        .collect();
+    let answers = ask_each(&calls).into_iter();
+    answers.map(|answer| Ok(answer?.1)).collect()
+}
+
+impl Source {
+    fn dump_call(&self) -> Call<'_> {
+        Call::new(Action::Dump, &self.place, slice::from_ref(&self.item))
+    }
+}
+
+/// Writes each dump as an entry of the archive.
+struct Dumps<'a, W: Write> {
+    control: &'a DataControl<'a>,
+    left: slice::Iter<'a, Source>,
+    writer: &'a mut Writer<W>,
+    progress: &'a mut Progress,
+    /// The cause for which [`Outputs::end`] has stopped the dumps.
+    failure: Option<DataError>,
+}
+
+impl<W: Write> Dumps<'_, W> {
+    fn end_dump(&mut self, source: &Source, exit: ScriptExit) -> Result<()> {
+        let mut defects = self.control.interpret(source.dump_call(), Ok(exit))?;
+        let size = self.writer.end_entry().map_err(write_error)?;
+        self.progress.sizes.push(size);
+        defects.retain(|defect| !source.defects.contains(defect));
+        for defect in source.defects.iter().chain(&defects) {
+            match defect.strip_prefix(CHANGING_FILE) {
+                Some(file) => self.progress.changing_files.push(format!(
+                    "{file} of {} on {} kept changing while it was read, so its copy may be torn; back up with --stop",
+                    self.control.service.name, source.place.node
+                )),
+                None => self.progress.defects.push(format!(
+                    "{} will not restore as it is: {defect}",
+                    source.entry
+                )),
+            }
+        }
+        Ok(())
+    }
+}
+
+impl<W: Write> Write for Dumps<'_, W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let (output, gate) = (&mut *self.writer, self.control.gate);
+        Interruptible { output, gate }.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl<W: Write> Outputs for Dumps<'_, W> {
+    fn end(&mut self, exit: ScriptExit) -> io::Result<()> {
+        let source = self.left.next().ok_or(io::ErrorKind::InvalidData)?;
+        self.end_dump(source, exit).map_err(|failure| {
+            self.failure = Some(failure);
+            io::Error::other("a dump failed")
+        })
     }
 }
 

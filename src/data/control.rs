@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::sync::mpsc;
 
-use super::action::{Action, Call, DataMachines, Request};
+use super::action::{Action, Call, DataMachines, Outputs, Request};
 use super::decision::Observation;
 use super::event::{DataEvent, Phase};
 use super::streams::{Answer, FRAME_BYTES, Frames, Interruptible};
@@ -78,7 +78,7 @@ impl DataControl<'_> {
             .filter(|owner| *owner != "none" && *owner != self.owner().mark())
     }
 
-    fn request<'r>(&'r self, call: Call<'r>) -> Request<'r> {
+    pub(super) fn request<'r>(&'r self, call: Call<'r>) -> Request<'r> {
         Request {
             call,
             mesh: self.mesh,
@@ -93,7 +93,7 @@ impl DataControl<'_> {
         self.action_error(call, DataError::Script(cause.to_owned()))
     }
 
-    fn action_error(&self, call: Call<'_>, source: DataError) -> DataError {
+    pub(super) fn action_error(&self, call: Call<'_>, source: DataError) -> DataError {
         DataError::Action {
             action: call.action,
             service: self.service.name.clone(),
@@ -103,7 +103,7 @@ impl DataControl<'_> {
     }
 
     /// An interruption reaches a stream as a failed write.
-    fn stream_error(&self, error: DataError) -> DataError {
+    pub(super) fn stream_error(&self, error: DataError) -> DataError {
         if self.gate.is_interrupted() {
             DataError::Interrupted(Some(Box::new(error)))
         } else {
@@ -122,7 +122,7 @@ impl DataControl<'_> {
     }
 
     /// Shows a script's notes, and turns any exit code but 0 into an error.
-    fn interpret(&self, call: Call<'_>, exit: Result<ScriptExit>) -> Result<Defects> {
+    pub(super) fn interpret(&self, call: Call<'_>, exit: Result<ScriptExit>) -> Result<Defects> {
         let exit = exit.map_err(|cause| self.action_error(call, cause))?;
         let (mut errors, mut defects) = (Vec::new(), Defects::new());
         let text = self.secrets.redact_cut_start(&exit.text);
@@ -155,17 +155,12 @@ impl DataControl<'_> {
 
     /// Runs an action, and returns its output. A defect is an error.
     pub(super) fn ask(&self, call: Call<'_>) -> Result<String> {
-        let (answer, defects) = self.ask_with_defects(call)?;
-        self.refuse_defects(call, &defects).map(|()| answer)
-    }
-
-    pub(super) fn ask_with_defects(&self, call: Call<'_>) -> Result<(String, Defects)> {
         let mut answer = Answer::new();
         let exit = self
             .machines
             .run_action(self.request(call), None, &mut answer);
-        let defects = self.interpret(call, exit)?;
-        Ok((String::from_utf8_lossy(&answer.bytes).into_owned(), defects))
+        self.refuse_defects(call, &self.interpret(call, exit)?)?;
+        Ok(String::from_utf8_lossy(&answer.bytes).into_owned())
     }
 
     /// Runs an action, and copies its output to `output` until the command is interrupted.
@@ -290,12 +285,6 @@ impl DataControl<'_> {
             .map(drop)
     }
 
-    /// Describes the files that the service has written at `place` outside `persist`.
-    pub fn review_files(&self, place: &Place) -> Result<Defects> {
-        let call = Call::new(Action::ReviewFiles, place, &[]);
-        Ok(self.ask_with_defects(call)?.1)
-    }
-
     /// Writes the number of the copies on their server.
     pub fn mark(&self, place: &Place, items: &[Item], number: u64) -> Result<()> {
         let call = Call::new(Action::Mark, place, items);
@@ -317,6 +306,60 @@ impl DataControl<'_> {
     pub fn reopen(&self, place: &Place, items: &[Item], tag: &str) -> Result<()> {
         self.ask(Call::new(Action::Undo, place, items).in_transfer(tag))
             .map(drop)
+    }
+}
+
+/// Runs each action through its control, and returns its output and defects. The actions must only read.
+pub(super) fn ask_each(calls: &[(DataControl<'_>, Call<'_>)]) -> Vec<Result<(String, Defects)>> {
+    let mut answers = Answers {
+        current: Answer::new(),
+        ended: Vec::new(),
+    };
+    // A failed connection costs one action, as if each had its own.
+    while let Some(rest @ [(first, _), ..]) = calls.get(answers.ended.len()..) {
+        let requests: Vec<_> = rest
+            .iter()
+            .map(|(control, call)| control.request(*call))
+            .collect();
+        if let Err(error) = first.machines.run_actions(&requests, &mut answers) {
+            // After the last action, the error replaces its result.
+            answers.ended.truncate(calls.len() - 1);
+            answers.finish(Err(error));
+        }
+    }
+    let results = calls.iter().zip(answers.ended);
+    results
+        .map(|((control, call), (output, exit))| Ok((output, control.interpret(*call, exit)?)))
+        .collect()
+}
+
+struct Answers {
+    current: Answer,
+    ended: Vec<(String, Result<ScriptExit>)>,
+}
+
+impl Answers {
+    fn finish(&mut self, exit: Result<ScriptExit>) {
+        let bytes = std::mem::take(&mut self.current.bytes);
+        self.ended
+            .push((String::from_utf8_lossy(&bytes).into_owned(), exit));
+    }
+}
+
+impl Write for Answers {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.current.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Outputs for Answers {
+    fn end(&mut self, exit: ScriptExit) -> io::Result<()> {
+        self.finish(Ok(exit));
+        Ok(())
     }
 }
 

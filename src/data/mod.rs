@@ -26,6 +26,7 @@ mod renames;
 pub(crate) mod restore;
 pub(crate) mod schema;
 mod script;
+mod series;
 pub(crate) mod sessions;
 pub(crate) mod stamps;
 mod streams;

@@ -2,14 +2,16 @@
 
 use std::io::Write;
 use std::sync::Arc;
+use std::time::Duration;
 
-use super::action::{Action, DataMachines, InputQueue, Request};
+use super::action::{Action, DataMachines, InputQueue, Outputs, Request};
 use super::compression::{self, Compression};
 use super::consumers::web_unit;
+use super::series::{self, Splitter};
 use super::streams::QueuedInput;
 use super::{DataError, Result};
 use crate::delivery::invocation::ScriptExit;
-use crate::delivery::{Couriers, Target, container_data};
+use crate::delivery::{Couriers, Secrets, Target, container_data};
 use crate::kinds::{Endpoint, Owner, Provider, data_argument};
 use crate::mesh::application::unit_prefix;
 use crate::mesh::{Mesh, Node, SecretSource};
@@ -25,18 +27,57 @@ impl DataMachines for Couriers {
         input: Option<InputQueue>,
         output: &mut dyn Write,
     ) -> Result<ScriptExit> {
+        let action = ActionScript::of(request)?;
+        let mut script = ShellScript::default();
+        script.text(&action.settings).text(&action.body);
+        let input = QueuedInput::new(action.first_line, input);
+        let timeout = request.call.action.timeout();
+        run_script(self, request, &script, timeout, input, output)
+    }
+
+    fn run_actions(&self, requests: &[Request<'_>], outputs: &mut dyn Outputs) -> Result<()> {
+        // An action that cannot be built fails in its turn.
+        let (mut actions, mut result) = (Vec::new(), Ok(()));
+        for request in requests {
+            match ActionScript::of(*request) {
+                Ok(action) => actions.push(action),
+                Err(error) => {
+                    result = Err(error);
+                    break;
+                }
+            }
+        }
+        for alike in actions.chunk_by(ActionScript::shares_script_with) {
+            for actions in alike.chunks(series::MAX_ACTIONS) {
+                run_series(self, actions, outputs)?;
+            }
+        }
+        result
+    }
+}
+
+/// The script of an action.
+struct ActionScript<'a> {
+    request: Request<'a>,
+    /// Sets the variables that name the service and its data.
+    settings: String,
+    body: String,
+    /// The start of its input.
+    first_line: Vec<u8>,
+}
+
+impl<'a> ActionScript<'a> {
+    fn of(request: Request<'a>) -> Result<Self> {
         let call = request.call;
-        let target = target(request.mesh, call.place)?;
         let service = call
             .consumer
             .unwrap_or(call.place.holder(&request.service.name));
-        let mut script = ShellScript::default();
-        script
-            .set("action", call.action.name())
+        let (mut settings, mut body) = (ShellScript::default(), ShellScript::default());
+        settings.set("service", service.as_str());
+        body.set("action", call.action.name())
             .set("copy", call.copy.name())
             .set("tag", call.tag)
             .set("is_forced", flag(request.is_forced))
-            .set("service", service.as_str())
             .set("store", &request.store.to_string())
             .include(shell_library::STOPS)
             .include(include_str!("machine.sh"));
@@ -59,9 +100,10 @@ impl DataMachines for Couriers {
             ) =>
             {
                 let web_unit = web_unit(request.mesh, service);
-                container_data::define_in(&mut script)
+                settings
                     .set("web_unit", &web_unit.unwrap_or_default())
-                    .set("prefix", &unit_prefix(&request.mesh.name, service))
+                    .set("prefix", &unit_prefix(&request.mesh.name, service));
+                container_data::define_in(&mut body)
                     .include(shell_library::BASICS)
                     .include(shell_library::CACHES)
                     .include(shell_library::SERVICE_DIRECTORY)
@@ -73,30 +115,93 @@ impl DataMachines for Couriers {
                 Vec::new()
             }
             Some(server) => {
-                add_server_actions(&mut script, request, server)?;
+                settings.set("items", &item_arguments(request).join(" "));
+                add_server_actions(&mut body, request, server)?;
                 password_line(request)?
             }
             None => {
-                add_file_actions(&mut script, request);
+                settings.set("items", &item_arguments(request).join("\n"));
+                add_file_actions(&mut body, request);
                 Vec::new()
             }
         };
-        let compression = choose_compression(self, &target, request)?;
-        let failed = DataError::stream("pass the dump on");
-        let input = Box::new(QueuedInput::new(first_line, input));
-        let mut output = compression.output(output).map_err(failed)?;
-        let mut invocation = compression
-            .invocation(&script, call.action.timeout())
-            .durable_if(call.action.is_durable());
-        invocation.input = Some(compression.input(input).map_err(failed)?);
-        let exit = invocation
-            .run(self, &target, Some(output.writer()))
-            .map_err(DataError::Connection)?;
-        if exit.code == 0 {
-            output.finish().map_err(failed)?;
-        }
-        Ok(exit)
+        Ok(Self {
+            request,
+            settings: settings.finish(),
+            body: body.finish(),
+            first_line,
+        })
     }
+
+    fn shares_script_with(&self, other: &Self) -> bool {
+        let (one, two) = (self.request.call.place, other.request.call.place);
+        (&one.node, &one.address, &one.root) == (&two.node, &two.address, &two.root)
+            && self.body == other.body
+    }
+}
+
+/// Runs `actions`, which share their script.
+fn run_series(
+    couriers: &Couriers,
+    actions: &[ActionScript<'_>],
+    outputs: &mut dyn Outputs,
+) -> Result<()> {
+    let Some(first) = actions.first() else {
+        return Ok(());
+    };
+    let separator = series::new_separator();
+    let settings = actions.iter().map(|action| action.settings.as_str());
+    let script = series::script(&separator, &first.body, settings);
+    let lines = actions.iter().flat_map(|action| &action.first_line);
+    let input = QueuedInput::new(lines.copied().collect(), None);
+    let limits = actions
+        .iter()
+        .map(|action| action.request.call.action.timeout());
+    let mut splitter = Splitter::new(&separator, outputs);
+    let request = first.request;
+    let exit = run_script(
+        couriers,
+        request,
+        &script,
+        limits.sum(),
+        input,
+        &mut splitter,
+    )?;
+    if exit.code == 0 && splitter.ended == actions.len() {
+        return Ok(());
+    }
+    Err(DataError::Script(
+        match exit.into_text(&Secrets::default()) {
+            Ok(_) => "the answer is incomplete".to_owned(),
+            Err(error) => error.cause,
+        },
+    ))
+}
+
+/// Runs `script` on the machine of `request`, with the compression that suits its action.
+fn run_script(
+    couriers: &Couriers,
+    request: Request<'_>,
+    script: &ShellScript,
+    timeout: Duration,
+    input: QueuedInput,
+    output: &mut dyn Write,
+) -> Result<ScriptExit> {
+    let target = target(request.mesh, request.call.place)?;
+    let compression = choose_compression(couriers, &target, request)?;
+    let failed = DataError::stream("pass the dump on");
+    let mut output = compression.output(output).map_err(failed)?;
+    let mut invocation = compression
+        .invocation(script, timeout)
+        .durable_if(request.call.action.is_durable());
+    invocation.input = Some(compression.input(Box::new(input)).map_err(failed)?);
+    let exit = invocation
+        .run(couriers, &target, Some(output.writer()))
+        .map_err(DataError::Connection)?;
+    if exit.code == 0 {
+        output.finish().map_err(failed)?;
+    }
+    Ok(exit)
 }
 
 /// The dumps of MySQL and Redis, and files, are compressed, if the machine has a program for that.
@@ -191,7 +296,6 @@ fn add_server_actions(
         && !request.service.setup.server_units.is_empty();
     script
         .set("engine", &engine)
-        .set("items", &item_arguments(request).join(" "))
         .set("loads_in_place", flag(traits.loads_dumps_in_place))
         .set("shuts_by_list", flag(traits.shuts_by_list))
         .set("installs_locales", flag(installs_locales))
@@ -222,7 +326,6 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
     }
     script
         .set("has_image", flag(image.is_some()))
-        .set("items", &item_arguments(request).join("\n"))
         .set("owner", owner.map_or("", |owner| owner.as_str()))
         .set("parent", request.call.parent.unwrap_or_default())
         .set("subpath", request.call.subpath.unwrap_or_default())

@@ -2,10 +2,11 @@
 
 use super::Backup;
 use crate::compose::rules::data::place_on;
+use crate::data::backup::review_files;
 use crate::data::inventory::Inventory;
 use crate::data::{DataError, Result};
 use crate::kinds::{Access, DatabaseAccess};
-use crate::mesh::Service;
+use crate::mesh::{Mesh, Service};
 use crate::ops::lint::unsaved_mounts;
 use crate::state::data::Place;
 use crate::state::images::marked;
@@ -28,45 +29,50 @@ impl Backup<'_> {
                 }
             }
         }
-        for (node, machine) in &state.fleet {
-            for (name, held) in machine.services() {
-                if is_selected(name, node)
-                    && !access.gate.is_shut()
-                    && let Some(service) = mesh.services.get(name)
-                    && let Some(place) = place_on(mesh, service, node)
-                    && let Err(error) = self.review_place(&state, service, held, &place)
-                {
-                    (access.note)(FindingKind::Backup.warning(&error).of(name).on(node));
-                    if matches!(error, DataError::Connection(_)) {
-                        break;
-                    }
-                }
-            }
+        for (node, machine) in state.fleet.iter().take_while(|_| !access.gate.is_shut()) {
+            let deployed = machine.services().filter_map(|(name, held)| {
+                let service = mesh
+                    .services
+                    .get(name)
+                    .filter(|_| is_selected(name, node))?;
+                Some((service, held, place_on(mesh, service, node)?))
+            });
+            self.review_machine(&state, &deployed.collect::<Vec<_>>());
         }
         Ok(())
     }
 
-    fn review_place(
-        &mut self,
-        state: &State,
-        service: &Service,
-        held: &ServiceManifest,
-        place: &Place,
-    ) -> Result<()> {
-        let (mesh, name) = (&self.access.loaded.mesh, &service.name);
-        let node = mesh.nodes.get(&place.node);
-        if held.command(name, "apply").is_some()
-            && mesh.route(name).is_none()
-            && node.is_some_and(|node| node.hold.is_none() || marked(name, held).is_some())
-        {
-            for cause in self.access.control(service).review_files(place)? {
-                self.add_gap(name, &format!("{}: {cause}", place.node));
+    fn review_machine(&mut self, state: &State, deployed: &[(&Service, &ServiceManifest, Place)]) {
+        let access = self.access;
+        let warn = |service: &Service, place: &Place, error: DataError| {
+            let finding = FindingKind::Backup.warning(&error);
+            (access.note)(finding.of(&service.name).on(&place.node));
+        };
+        let writers: Vec<_> = deployed
+            .iter()
+            .filter(|(service, held, place)| {
+                may_write_files(&access.loaded.mesh, service, held, place)
+            })
+            .map(|(service, _, place)| (access.control(service), place))
+            .collect();
+        for ((control, place), found) in writers.iter().zip(review_files(&writers)) {
+            match found {
+                Ok(causes) => {
+                    for cause in causes {
+                        self.add_gap(&control.service.name, &format!("{}: {cause}", place.node));
+                    }
+                }
+                Err(error) => warn(control.service, place, error),
             }
         }
-        if held.provides.is_some() && service.traits().has_schemas {
-            self.review_databases(state, service, place)?;
+        for (service, held, place) in deployed {
+            if held.provides.is_some()
+                && service.traits().has_schemas
+                && let Err(error) = self.review_databases(state, service, place)
+            {
+                warn(service, place, error);
+            }
         }
-        Ok(())
     }
 
     /// A server that grid has not installed may be shared, and have backups of its own.
@@ -103,6 +109,13 @@ impl Backup<'_> {
         }
         Ok(())
     }
+}
+
+fn may_write_files(mesh: &Mesh, service: &Service, held: &ServiceManifest, place: &Place) -> bool {
+    let (name, node) = (&service.name, mesh.nodes.get(&place.node));
+    held.command(name, "apply").is_some()
+        && mesh.route(name).is_none()
+        && node.is_some_and(|node| node.hold.is_none() || marked(name, held).is_some())
 }
 
 /// Advises a service of its own, since an existing consumer would lose the database that it has.

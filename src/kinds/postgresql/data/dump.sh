@@ -10,13 +10,17 @@ on_describe() {
 }
 
 # The server's own pg_dump writes an archive that the programs of any such server can read.
-dump_with() {
+use_server_programs() {
+	[ "${program-}" != "/usr/lib/postgresql/${cluster_version-}/bin/psql" ] || return 0
 	versions=$(sql 'SELECT :VERSION_NUM / 10000, :SERVER_VERSION_NUM / 10000') || return
 	client_version=${versions% *} server_version=${versions#* }
 	if [ "$client_version" != "$server_version" ] && ! use_version "$server_version"; then
 		[ "$client_version" -lt "$server_version" ] ||
 			note "the server has version $server_version, but restoring $db will need pg_restore $client_version"
 	fi
+}
+dump_with() {
+	use_server_programs || return
 	command=$(eval "sibling psql=pg_dump $client") || return
 	eval "PGAPPNAME=pg_dump $command" '-w --format=custom --compress=0 --lock-wait-timeout=300s' \
 		'-d "$(copy_name "$copy")" "$@"'
