@@ -10,30 +10,31 @@ use crate::store::{BackendError, IdentityError, LockError, StoreError};
 
 /// The process exit code. The numbers are stable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[repr(u8)]
 pub enum Exit {
     /// Success. After a push, nothing is behind or waiting.
-    Done = 0,
+    Done,
     /// General error.
-    Failed = 1,
+    Failed,
     /// Usage error: an unknown flag, machine or service, or a selector that matches nothing.
-    Usage = 2,
+    Usage,
     /// The declaration is invalid or requires another version of grid.
-    Declaration = 3,
+    Declaration,
     /// A machine failed or is waiting for another.
-    Incomplete = 4,
+    Incomplete,
     /// The push reached its round limit.
-    OutOfRounds = 5,
+    OutOfRounds,
     /// With `--exit-code`: a machine is behind, waiting, failed or blocked by a hold, or evidence is not clean.
-    Behind = 6,
+    Behind,
     /// Another process holds the lock, or a later push superseded this declaration.
-    Locked = 7,
+    Locked,
     /// The store is corrupt, is encrypted for other recipients, or does not match a machine.
-    Store = 8,
+    Store,
     /// `site run` must be restarted.
-    Restart = 75,
+    Restart,
     /// Interrupted.
-    Interrupted = 130,
+    Interrupted,
+    /// The exit code of the command that `grid run` or `grid connect` has run.
+    Command(u8),
 }
 
 impl Exit {
@@ -46,7 +47,7 @@ impl Exit {
         }
     }
 
-    /// All exit codes, in ascending order.
+    /// All exit codes of grid itself, in ascending order.
     pub const ALL: [Self; 11] = [
         Self::Done,
         Self::Failed,
@@ -75,6 +76,7 @@ impl Exit {
             Self::Store => 8,
             Self::Restart => 75,
             Self::Interrupted => 130,
+            Self::Command(code) => code,
         }
     }
 
@@ -106,6 +108,7 @@ impl Exit {
                 "site run: restart required because the mode, trust, identity or another start-up setting changed"
             }
             Self::Interrupted => "interrupted",
+            Self::Command(_) => "the exit code of the command",
         }
     }
 }

@@ -21,6 +21,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
             "hold",
             "unhold",
             "exec",
+            "run",
             "set-aside",
             "forget",
         ],
@@ -29,7 +30,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
         "Accounts and secrets",
         &["provisions", "issue", "revoke", "rotate", "secret"],
     ),
-    ("Data", &["backup", "restore", "move"]),
+    ("Data", &["connect", "backup", "restore", "move"]),
     ("Store", &["store", "unlock"]),
     ("Sites", &["site", "signals", "evidence"]),
 ];

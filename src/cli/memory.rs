@@ -12,9 +12,9 @@ use crate::template::memory;
 pub fn limit_templates<A: Sync>(allocator: &'static Thresher<A>) {
     let is_rendering = memory::enforce(allocator, |error| {
         let _ = writeln!(std::io::stderr(), "error: {error}");
-        signal_hook::low_level::exit(Exit::Declaration as i32);
+        signal_hook::low_level::exit(i32::from(Exit::Declaration.code()));
     });
     // If the system refuses an allocation before the limit is reached, Rust prints its size and aborts.
-    let status = Exit::Declaration as i32;
+    let status = i32::from(Exit::Declaration.code());
     let _ = signal_hook::flag::register_conditional_shutdown(SIGABRT, status, is_rendering);
 }

@@ -1,4 +1,4 @@
-//! Runs an operator's command on several machines and streams its output line by line.
+//! Runs an operator's command on several machines and streams its output in blocks of whole lines.
 
 mod input;
 mod relay;
@@ -28,8 +28,11 @@ use crate::types::{Command, NodeName, ServiceName};
 const MAX_LINE_BYTES: usize = 64 * 1024;
 /// The end of an overlong line that is kept, because the result marker may follow output that has no newline.
 const MARKER_BYTES: usize = 64;
-/// Lines buffered for a slow reader.
-const MAX_PENDING_LINES: usize = 256;
+/// Blocks buffered for a slow reader.
+const MAX_PENDING_BLOCKS: usize = 64;
+const MAX_ERROR_LINES: usize = 256;
+/// The first byte of the result marker. No typed text has it, so a terminal's output is seldom held back.
+const MARKER_START: u8 = 0x1e;
 /// The time for the login to start the script, and for a command to die after its timeout.
 const GRACE: Duration = Duration::from_secs(30);
 
@@ -43,8 +46,8 @@ pub(crate) struct ExecRequest {
 
 #[derive(Debug)]
 pub(crate) enum ExecEvent {
-    /// A line of standard output or standard error.
-    Output { line: String, truncated: bool },
+    /// Whole lines of standard output or standard error, without the last newline. A truncated line comes alone.
+    Output { lines: String, truncated: bool },
     /// The exit code. This is a machine's last event.
     Finished(Result<u8, Failure>),
 }
@@ -60,7 +63,7 @@ impl Couriers {
         let pool = tokio::runtime::Builder::new_current_thread()
             .max_blocking_threads(self.worker().parallel().max(1))
             .build()?;
-        let (sender, events) = mpsc::sync_channel(MAX_PENDING_LINES);
+        let (sender, events) = mpsc::sync_channel(MAX_PENDING_BLOCKS);
         for (target, input) in jobs {
             let (worker, sender, request) = (self.worker(), sender.clone(), request.clone());
             pool.spawn_blocking(move || {
@@ -101,15 +104,15 @@ impl Couriers {
             is_internal: false,
             is_durable: false,
         };
-        let lines = RefCell::new(Vec::new());
+        let errors = RefCell::new(Vec::new());
         let code = job.run(&self.worker(), &|event| {
-            if let ExecEvent::Output { line, .. } = event {
-                let mut lines = lines.borrow_mut();
-                let has_room = lines.len() < MAX_PENDING_LINES;
-                lines.extend(has_room.then_some(line));
+            if let ExecEvent::Output { lines, .. } = event {
+                let mut errors = errors.borrow_mut();
+                errors.extend(lines.split('\n').map(str::to_owned));
+                errors.truncate(MAX_ERROR_LINES);
             }
         })?;
-        Ok((code, lines.into_inner()))
+        Ok((code, errors.into_inner()))
     }
 
     /// Runs the command on a terminal of the machine, and returns its exit code.
@@ -130,13 +133,13 @@ impl Couriers {
             raw: None,
         };
         // Lines arrive only if the terminal could not be created.
-        let lines = RefCell::new(Vec::new());
+        let errors = RefCell::new(Vec::new());
         let result = job.run(&self.worker(), &|event| {
-            if let ExecEvent::Output { line, .. } = event {
-                lines.borrow_mut().push(sanitize(&line));
+            if let ExecEvent::Output { lines, .. } = event {
+                errors.borrow_mut().extend(lines.split('\n').map(sanitize));
             }
         });
-        match lines.into_inner() {
+        match errors.into_inner() {
             output if output.is_empty() || result == Ok(0) => result,
             output => Err(Failure {
                 output,
@@ -217,8 +220,8 @@ impl Job<'_, '_> {
     }
 
     fn stream(&mut self, link: &mut dyn Link, emit: &dyn Fn(ExecEvent)) -> Result<u8, Failure> {
-        // A terminal's output is held back while it could be the start of the mark, which no typed text resembles.
-        let mark = format!("\x1egrid-{:016x}", rand::random::<u64>());
+        let start = char::from(MARKER_START);
+        let mark = format!("{start}grid-{:016x}", rand::random::<u64>());
         let (script, timeout) = (self.script(&mark), self.request.timeout);
         let input = self
             .input
@@ -227,10 +230,13 @@ impl Job<'_, '_> {
         let link = &mut InputLink::new(link, input);
         let failed = |cause: String| failure(StepKind::Receipt, cause);
         let lost = |error: io::Error| failed(format!("connection lost: {error}"));
-        let mut lines = LineReader::default();
+        let mut lines = LineReader {
+            pending: Vec::new(),
+            buffer: vec![0; MAX_LINE_BYTES],
+        };
         let mut started = Instant::now();
         loop {
-            match lines.next(link, started + GRACE).map_err(lost)? {
+            match lines.next(link, 0, started + GRACE).map_err(lost)? {
                 None => return Err(disconnected(link, false)),
                 Some(line) if line == READY => {
                     started = Instant::now();
@@ -242,12 +248,19 @@ impl Job<'_, '_> {
             }
         }
         let deadline = started + timeout + GRACE;
-        while let Some(line) = lines.next(link, deadline).map_err(lost)? {
+        while let Some(line) = lines.next(link, MAX_LINE_BYTES, deadline).map_err(lost)? {
+            if line.contains('\n') {
+                emit(ExecEvent::Output {
+                    lines: line,
+                    truncated: false,
+                });
+                continue;
+            }
             let (output, result) = line.split_once(&mark).unwrap_or((&line, ""));
             if !output.is_empty() || result.is_empty() {
                 let (kept, dropped) = output.split_at(output.floor_char_boundary(MAX_LINE_BYTES));
                 emit(ExecEvent::Output {
-                    line: kept.to_owned(),
+                    lines: kept.to_owned(),
                     truncated: !dropped.is_empty(),
                 });
             }
@@ -288,18 +301,34 @@ impl Job<'_, '_> {
     }
 }
 
-#[derive(Default)]
 struct LineReader {
     pending: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
 impl LineReader {
-    /// The next line; an overlong one lacks its middle. `None` at the end of the stream.
-    fn next(&mut self, link: &mut dyn Link, deadline: Instant) -> io::Result<Option<String>> {
+    /// The lines that have arrived, within `block_bytes` and before any marker, or else the next line. An overlong one
+    /// lacks its middle. `None` at the end of the stream.
+    fn next(
+        &mut self,
+        link: &mut dyn Link,
+        block_bytes: usize,
+        deadline: Instant,
+    ) -> io::Result<Option<String>> {
         loop {
-            if let Some(end) = memchr::memchr(b'\n', &self.pending) {
-                let line: Vec<u8> = self.pending.drain(..=end).take(end).collect();
-                return Ok(Some(String::from_utf8_lossy(&line).into_owned()));
+            let block = self.pending.get(..block_bytes).unwrap_or(&self.pending);
+            let marker = memchr::memchr(MARKER_START, block);
+            let block = marker.and_then(|at| block.get(..at)).unwrap_or(block);
+            let end = memchr::memrchr(b'\n', block);
+            if let Some(end) = end.or_else(|| memchr::memchr(b'\n', &self.pending)) {
+                let bytes = self.pending.get(..end).unwrap_or_default();
+                // The strict conversion is much faster.
+                let text = str::from_utf8(bytes).map_or_else(
+                    |_| String::from_utf8_lossy(bytes).into_owned(),
+                    str::to_owned,
+                );
+                self.pending.drain(..=end);
+                return Ok(Some(text));
             }
             if self.pending.len() > MAX_LINE_BYTES + MARKER_BYTES {
                 self.pending
@@ -308,12 +337,11 @@ impl LineReader {
             if Instant::now() >= deadline {
                 return Err(io::ErrorKind::TimedOut.into());
             }
-            let mut buffer = [0; 8192];
-            match link.read(&mut buffer, deadline)? {
+            match link.read(&mut self.buffer, deadline)? {
                 0 => return Ok(None),
                 count => self
                     .pending
-                    .extend_from_slice(buffer.get(..count).unwrap_or_default()),
+                    .extend_from_slice(self.buffer.get(..count).unwrap_or_default()),
             }
         }
     }

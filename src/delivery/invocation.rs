@@ -152,8 +152,8 @@ impl Invocation {
         let text = RefCell::new(String::new());
         let is_too_long = || text.borrow().len() > self.max_output_bytes;
         let result = job.run(&couriers.worker(), &|event| match event {
-            ExecEvent::Output { line, .. } if !is_too_long() => {
-                text.borrow_mut().extend([&line, "\n"])
+            ExecEvent::Output { lines, .. } if !is_too_long() => {
+                text.borrow_mut().extend([&lines, "\n"])
             }
             _ => {}
         });

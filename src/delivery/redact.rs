@@ -159,23 +159,26 @@ impl Secrets {
     /// Like [`Self::redact`], for the rest of a line whose first `dropped` bytes are not shown.
     #[doc(hidden)]
     pub fn redact_after(&self, dropped: usize, line: String) -> String {
-        let Some(index) = self.index() else {
-            return line;
-        };
+        self.redacted(dropped, &line).unwrap_or(line)
+    }
+
+    /// Like [`Self::redact_after`], but `None` if `line` has no secret.
+    pub(crate) fn redacted(&self, dropped: usize, line: &str) -> Option<String> {
+        let index = self.index()?;
         let min_prefix = match dropped.saturating_add(line.len()) {
             CUT_LINE_BYTES.. => MIN_SECRET_LEN,
             _ => MIN_PREFIX_LEN,
         };
-        let found = sanitized::search(&line, |text| index.find(text, min_prefix));
+        let found = sanitized::search(line, |text| index.find(text, min_prefix));
         if found.is_empty() {
-            return line;
+            return None;
         }
         let (mut kept, mut copied) = (String::new(), 0);
         for range in found {
             kept.extend([line.get(copied..range.start).unwrap_or_default(), REDACTED]);
             copied = range.end;
         }
-        kept + line.get(copied..).unwrap_or_default()
+        Some(kept + line.get(copied..).unwrap_or_default())
     }
 
     /// Redacts the end of a secret at the start of `stream`, of which only the last bytes were kept. Its lines still

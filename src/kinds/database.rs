@@ -11,12 +11,14 @@ pub(super) mod clients;
 mod data;
 mod hash_cache;
 pub(super) mod replica;
+mod session;
 pub(super) mod url;
 mod wants;
 
 pub(super) use admin::{AdminLogin, AdminUser};
 pub(crate) use data::{KEYSPACE, data_argument};
 pub(super) use hash_cache::HashCache;
+pub(crate) use session::{PASSWORD_RECEIPT, PASSWORD_REQUEST, Session};
 pub use wants::SqlWants;
 pub(crate) use wants::{Access, DatabaseAccess};
 

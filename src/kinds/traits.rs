@@ -7,6 +7,10 @@ use super::database::KEYSPACE;
 pub(crate) struct Traits {
     /// The names that distributions give the server's unit.
     pub units: &'static [&'static str],
+    /// The distributions' servers log to files, and not to the journal.
+    pub has_log_files: bool,
+    /// `grid connect` can open the server's client.
+    pub has_client: bool,
     /// The server's data, as a plural noun.
     pub contents: Option<&'static str>,
     /// Each consumer has a database, which its migrations change.
@@ -52,6 +56,7 @@ impl Provider {
     pub(crate) fn traits(&self) -> Traits {
         let sql = Traits {
             contents: Some("databases"),
+            has_client: true,
             has_schemas: true,
             starts_closed: true,
             ..Traits::default()
@@ -59,6 +64,7 @@ impl Provider {
         match self {
             Self::Postgresql(_) => Traits {
                 units: &["postgresql"],
+                has_log_files: true,
                 listen_setting: Some("listen-addresses"),
                 sessions: Some(SessionControl {
                     list: "pg_stat_activity",
@@ -83,6 +89,8 @@ impl Provider {
             },
             Self::Redis(redis) => Traits {
                 units: &["redis-server", "valkey-server", "redis", "valkey"],
+                has_log_files: true,
+                has_client: true,
                 contents: Some("keys"),
                 starts_closed: true,
                 needs_admin_password: true,

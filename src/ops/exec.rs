@@ -6,11 +6,35 @@ use crate::compose::sources::Sources;
 use crate::delivery::{Secrets, Target};
 use crate::mesh::Mesh;
 use crate::store::State;
-use crate::types::{NodeName, SecretName};
+use crate::types::{NodeName, SecretName, ServiceName};
 
 pub(crate) fn targets(mesh: &Mesh, nodes: &BTreeSet<NodeName>) -> Vec<Target> {
     let declared = nodes.iter().filter_map(|node| mesh.nodes.get(node));
     declared.map(|node| Target::new(mesh, node)).collect()
+}
+
+/// One of `nodes` for a command of `service`: preferably one that has the service, and is not on hold.
+pub(crate) fn best_machine<'a>(
+    mesh: &Mesh,
+    state: &State,
+    service: &ServiceName,
+    nodes: &'a BTreeSet<NodeName>,
+) -> Option<&'a NodeName> {
+    nodes.iter().min_by_key(|node| {
+        let held = state
+            .fleet
+            .get(*node)
+            .and_then(|machine| machine.holds(service));
+        let is_assigned = mesh
+            .services
+            .get(service)
+            .is_some_and(|service| service.nodes.contains(*node));
+        let is_on_hold = mesh
+            .nodes
+            .get(*node)
+            .is_some_and(|node| node.hold.is_some());
+        (held.is_none(), !is_assigned, is_on_hold)
+    })
 }
 
 /// Every secret that the controller knows, and the names of the declared ones that cannot be read.

@@ -3,6 +3,7 @@
 pub(crate) mod accounts;
 pub(crate) mod background;
 pub(crate) mod backup;
+pub(crate) mod connect;
 pub(crate) mod data;
 pub(crate) mod diff;
 pub(crate) mod exec;
@@ -20,7 +21,9 @@ pub(crate) mod ranking;
 pub(crate) mod reports;
 pub(crate) mod restart;
 pub(crate) mod restore;
+pub(crate) mod run;
 pub(crate) mod secrets;
+pub(crate) mod server_logs;
 pub(crate) mod site_service;
 pub(crate) mod sites;
 pub(crate) mod sources;

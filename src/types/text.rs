@@ -28,3 +28,9 @@ pub(crate) fn quoted(word: &str) -> String {
     }
     crate::types::shell::quote(word)
 }
+
+/// Whether `text` has only printable ASCII characters and tabs. Without an early exit, the loop is vectorised.
+pub(crate) fn is_plain_ascii(text: &str) -> bool {
+    let is_plain = |byte: u8| (byte.wrapping_sub(b' ') < 95) | (byte == b'\t');
+    text.bytes().fold(true, |all, byte| all & is_plain(byte))
+}

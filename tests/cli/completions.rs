@@ -16,7 +16,8 @@ fn bench() -> Bench {
         "[mesh]\nname = \"prod\"\n[defaults]\ncourier = \"local\"\n\
          [nodes.atlas]\nroot = \"/nonexistent/atlas\"\ntags = [\"eu\"]\n[nodes.borealis]\nroot = \"/nonexistent/borealis\"\n\
          [services.broker]\nprovides = { kind = \"rabbitmq\", host = \"10.0.0.1\" }\n\
-         [services.billing]\nconsumes = [\"broker\"]\n",
+         [services.billing]\nconsumes = [\"broker\"]\n\
+         run.rates = ['true']\nrun.report = { command = ['true'], schedule = 'daily' }\n",
     );
     // It reaches nothing and has no number 2.
     let _ = bench.grid(&["push", "--all"]);
@@ -99,7 +100,7 @@ fn typed(bench: &Bench, shell: &str, keys: &str, wanted: &[&str]) -> String {
 }
 
 /// A line that ends in one key press, and what grid is then told.
-const LINES: [(&str, &str); 13] = [
+const LINES: [(&str, &str); 15] = [
     (r"grid pus\tatl\t", "[push][atlas]"),
     (r"grid push @\t", "[push][@eu]"),
     (r"grid push --beh\t", "[push][--behind]"),
@@ -110,6 +111,11 @@ const LINES: [(&str, &str); 13] = [
     (r"grid rotate --site bor\t", "[rotate][--site][borealis]"),
     (r"grid rotate --site=bor\t", "[rotate][--site=borealis]"),
     (r"grid signals ge\tatl\t", "[signals][get][atlas]"),
+    (
+        r"grid run bi\tr\t--node atl\t",
+        "[run][billing][report][--node][atlas]",
+    ),
+    (r"grid conn\tbro\t", "[connect][broker/billing]"),
     (r"grid history \t", "[history][1]"),
     (
         r"grid --mesh other push \t",

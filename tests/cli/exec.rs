@@ -295,3 +295,48 @@ fn overlapping_secrets_are_redacted_together() {
         "é [redacted] é"
     );
 }
+
+#[test]
+fn tabs_are_kept_and_a_secret_with_one_is_redacted() {
+    let bench =
+        crate::support::one_service("[secrets]\nmail = { command = ['printf', 'Qx8+Zk9\\tWm2'] }");
+    let text = "a\tb\t\né\tQx8+Zk9\tWm2\t\x1b\nQx8+Zk9\tWm2\tAGE-SECRET-KEY-1QQQQQQQQQQQQQQQQ\n";
+    let seen = bench.grid(&["exec", "m", "--", "printf", text]).exits(0);
+    assert_eq!(
+        String::from_utf8_lossy(seen.raw()),
+        "m | a\tb\t\nm | é\t[redacted]\t\u{fffd}\nm | [redacted]\tAGE-SECRET-KEY-*****************\n"
+    );
+}
+
+#[test]
+fn lines_stay_whole_and_redacted_across_blocks() {
+    let bench =
+        crate::support::one_service("[secrets]\nmail = { command = ['echo', 'Qx7+Zk9+Wm2'] }");
+    let line = |number: usize| match number {
+        2000 => "y".repeat(65536),
+        _ if number.is_multiple_of(7) => String::new(),
+        _ => format!("{number} é\x1e Qx7+Zk9+Wm2")
+            .replace('\x1e', &"\x1e".repeat(usize::from(number == 5))),
+    };
+    let text: String = (0..20_000).map(|number| line(number) + "\n").collect();
+    bench.file("log", &text);
+    // The last secret arrives in two parts, and has no newline.
+    let script = "cat \"$0\"; printf Qx7+Z; sleep 0.2; printf k9+Wm2";
+    let log = bench.path("log");
+    let command = ["--", "sh", "-c", script, log.to_str().unwrap()];
+    let expected = text.replace("Qx7+Zk9+Wm2", "[redacted]") + "[redacted]\n";
+
+    let seen = bench
+        .grid(&[&["exec", "m"][..], &command].concat())
+        .exits(0);
+    let shown = String::from_utf8_lossy(seen.raw())
+        .replace("m | ", "")
+        .replace("m |", "");
+    assert!(shown == expected.replace('\x1e', "\u{fffd}"));
+    let seen = bench
+        .grid(&[&["exec", "m", "--json"][..], &command].concat())
+        .exits(0);
+    let events = events(&seen);
+    let lines = events.iter().filter_map(|event| event["line"].as_str());
+    assert!(lines.eq(expected.lines()));
+}

@@ -98,6 +98,18 @@ fn each_machine_gets_a_copy_of_the_input() {
 }
 
 #[test]
+fn input_of_several_blocks_arrives_whole_from_a_file_and_from_a_pipe() {
+    let bench = three_machines();
+    let script = r#"seq 400000 >input; cksum <input
+        "$0" exec -i atlas -- cksum <input; cat input | "$0" exec -i atlas -- cksum"#;
+    let mut shell = bench.around("sh");
+    shell.args(["-ec", script, env!("CARGO_BIN_EXE_grid")]);
+    let output = bench.seen(shell.output().unwrap(), &[]).exits(0).stdout();
+    let sum = output.lines().next().unwrap();
+    assert_eq!(output, format!("{sum}\natlas | {sum}\natlas | {sum}\n"));
+}
+
+#[test]
 fn a_lost_controller_is_not_taken_for_the_end_of_the_input() {
     let bench = three_machines();
     let script = "exec 2>/dev/null; cd $0; trap 'touch stopped; exit' TERM; read -r line; touch started; cat && touch committed";

@@ -208,6 +208,15 @@ fn record_exec(couriers: &Couriers, target: &Target) {
     drop(couriers.exec_with_input(jobs, &request, &mut |_, _| ()));
 }
 
+fn record_client_sessions(loaded: &Loaded, target: &Target, output: &Path) {
+    for (name, service) in &loaded.mesh.services {
+        let words = ops::connect::command(&loaded.mesh, (service, &target.node), None, None, true);
+        if let Some([_, _, script, _]) = words.as_deref() {
+            std::fs::write(output.join(format!("connect-{name}")), script).unwrap();
+        }
+    }
+}
+
 fn record_image_query(couriers: &Couriers, target: &Target) {
     Engines::new(couriers.clone()).is_on_machine(&Delivery {
         target,
@@ -260,6 +269,7 @@ fn assembled_scripts_are_clean_under_shellcheck() {
     record_data_actions(&couriers, &loaded, sources.as_ref(), &target);
     record_image_query(&couriers, &target);
     record_exec(&couriers, &target);
+    record_client_sessions(&loaded, &target, output.path());
 
     let status = Command::new("python3")
         .arg(here.join("check.py"))

@@ -1,15 +1,16 @@
-//! `grid logs`: runs journalctl on a service's machines.
+//! `grid logs`: shows the journal, and the log files of a provider's server, on a service's machines.
 
 use clap::Args;
 
-use super::exec;
+use super::exec::{Caller, Execution, LONG_TIMEOUT, TIMEOUT};
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::list;
 use crate::mesh::application::unit_prefix;
 use crate::ops::layout::with_running_instances;
 use crate::ops::processes::JournalQuery;
-use crate::ops::site_service;
+use crate::ops::{server_logs, site_service};
+use crate::types::Command;
 
 /// Arguments of `grid logs`.
 #[derive(Debug, Args)]
@@ -20,7 +21,7 @@ use crate::ops::site_service;
         grid logs app --process worker        one process\n  \
         grid logs site                        the site daemons\n  \
         grid logs app-web                     the access log of app's balancers\n\n\
-        Shows the output of the processes in `run`, of `units` and of a provider's server, with secrets redacted. Output and exit codes are those of `grid exec`.")]
+        Shows the output of the processes in `run`, of `units` and of a provider's server, with secrets redacted. That includes the log files of PostgreSQL and Redis. Output and exit codes are those of `grid exec`.")]
 pub struct Arguments {
     /// The service
     #[arg(value_name = "SERVICE")]
@@ -102,8 +103,9 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         lines: arguments.lines,
         follows: arguments.follow,
     };
-    exec::run(
-        context,
-        exec::Arguments::generated(&nodes, query.command(), arguments.follow),
-    )
+    let with_files = server_logs::command(service, &query).filter(|_| arguments.process.is_none());
+    let command = Command::new(with_files.unwrap_or_else(|| query.command()));
+    let timeout = if query.follows { LONG_TIMEOUT } else { TIMEOUT };
+    let command = command.map_err(CommandError::usage)?;
+    Execution::new(Caller::Generated, nodes, command, timeout).run(context, &reading)
 }

@@ -7,6 +7,7 @@ mod change;
 mod check;
 mod completions;
 mod compose;
+mod connect;
 mod data;
 mod diff;
 mod evidence;
@@ -28,6 +29,7 @@ mod push;
 mod restart;
 mod restore;
 mod rollback;
+mod run;
 mod secrets;
 mod set_aside;
 mod signals;
@@ -96,6 +98,10 @@ pub(super) enum Command {
     Graph(graph::Arguments),
     /// Run a command on machines
     Exec(exec::Arguments),
+    /// Run a service's job now, or a command in its environment
+    Run(run::Arguments),
+    /// Open psql, mariadb or redis-cli with an account
+    Connect(connect::Arguments),
     /// List past commands with their users and results
     History(history::Arguments),
     /// Remove a stale mesh lock
@@ -166,6 +172,8 @@ fn needs_sources(command: &Command) -> bool {
         | Command::Forget(_)
         | Command::Provisions(_)
         | Command::Exec(_)
+        | Command::Run(_)
+        | Command::Connect(_)
         | Command::History(_)
         | Command::Unlock(_)
         | Command::Store(_)
@@ -217,6 +225,8 @@ pub(super) fn run(context: &mut Context, command: Command) -> Result {
         Command::Compose(arguments) => compose::run(context, &arguments),
         Command::Graph(arguments) => graph::run(context, &arguments),
         Command::Exec(arguments) => exec::run(context, arguments),
+        Command::Run(arguments) => run::run(context, arguments),
+        Command::Connect(arguments) => connect::run(context, &arguments),
         Command::History(arguments) => history::run(context, &arguments),
         Command::Store(arguments) => store::run(context, &arguments),
         Command::Unlock(arguments) => unlock::run(context, arguments),

@@ -23,6 +23,8 @@ pub(super) struct Locations {
     pub environment: Option<crate::types::EnvironmentName>,
     /// `$GRID_STORE`.
     pub store: Option<PathBuf>,
+    /// The words of the command line, which name the service of a job.
+    pub words: Vec<String>,
 }
 
 /// The kind of value that an argument takes.
@@ -33,6 +35,7 @@ enum ValueKind {
     /// One machine, by name.
     Machine,
     Service,
+    Job,
     Provider,
     Environment,
     /// PROVIDER/CONSUMER.
@@ -41,7 +44,9 @@ enum ValueKind {
 }
 
 /// Commands whose NODE argument does not accept a tag.
-const SINGLE_NODE_COMMANDS: [&str; 6] = ["compose", "history", "trust", "get", "top", "render"];
+const SINGLE_NODE_COMMANDS: [&str; 8] = [
+    "compose", "connect", "history", "run", "trust", "get", "top", "render",
+];
 
 impl ValueKind {
     /// Infers the kind from the argument's value name.
@@ -56,6 +61,7 @@ impl ValueKind {
             "NODE" => Self::Machines,
             "SITE" => Self::Machine,
             "SERVICE" => Self::Service,
+            "JOB" => Self::Job,
             "PROVIDER" => Self::Provider,
             "PROVIDER/CONSUMER" => Self::Account,
             "PUSH" => Self::Push,
@@ -87,7 +93,7 @@ impl ValueKind {
             );
         }
         let names = mesh::names_in(&directory, environment);
-        let mut candidates = self.named(&names);
+        let mut candidates = self.named(&names, &locations.words);
         candidates.retain(|(name, _)| name.starts_with(prefix));
         let candidate = |(name, description): (String, String)| {
             CompletionCandidate::new(name)
@@ -97,7 +103,7 @@ impl ValueKind {
     }
 
     /// Candidate names with their descriptions.
-    fn named(self, names: &Names) -> Vec<(String, String)> {
+    fn named(self, names: &Names, words: &[String]) -> Vec<(String, String)> {
         let services = |is_wanted: fn(&mesh::ServiceNames) -> bool| {
             let wanted = names.services.iter().filter(move |(_, of)| is_wanted(of));
             wanted.map(|(name, of)| (name.to_string(), of.assigned.join(" ")))
@@ -116,6 +122,12 @@ impl ValueKind {
                 nodes.chain(tags).collect()
             }
             Self::Service => services(|_| true).collect(),
+            Self::Job => {
+                let mut arguments = words.iter().skip_while(|word| *word != "run").skip(1);
+                let service = arguments.find_map(|word| names.services.get(word.as_str()));
+                let jobs = service.into_iter().flat_map(|service| &service.jobs);
+                jobs.map(|job| (job.to_string(), String::new())).collect()
+            }
             Self::Provider => services(|of| of.provides).collect(),
             Self::Account => {
                 let accounts = names.services.iter().flat_map(|(consumer, of)| {
@@ -213,6 +225,11 @@ mod tests {
         grid compose node: Machine
         grid exec nodes: Machines
         grid exec service: Service
+        grid run service: Service
+        grid run job: Job
+        grid run node: Machine
+        grid connect account: Account
+        grid connect node: Machine
         grid history push: Push
         grid history node: Machine
         grid evidence site: Machine

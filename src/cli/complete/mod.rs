@@ -93,6 +93,7 @@ fn find_candidates(words: &[String]) -> Vec<CompletionCandidate> {
         mesh: named_mesh(words),
         environment: super::environment::in_words(words),
         store: super::context::store_from_env(),
+        words: words.to_vec(),
     };
     let mut tree = candidates::attach(super::tree(), from);
     let arguments = words.iter().map(OsString::from).collect();

@@ -25,7 +25,10 @@ const TERMS: [(&str, &str); 8] = [
         "render",
         "`grid compose NODE` shows a machine's next release",
     ),
-    ("run", "`grid exec` runs a command on machines"),
+    (
+        "run",
+        "`grid run SERVICE -- ls` runs a command of a service",
+    ),
     (
         "stop",
         "give the service `stopped = [\"PROCESS\"]` and push; see docs/tasks/maintenance.md",

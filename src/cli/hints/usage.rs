@@ -61,6 +61,9 @@ pub(crate) fn format_error(mut error: Error, arguments: &[OsString]) -> Result<U
         ErrorKind::InvalidSubcommand if name == "grid" => error
             .get(ContextKind::InvalidSubcommand)
             .and_then(|unknown| for_unknown_command(&command, &unknown.to_string(), &words)),
+        ErrorKind::UnknownArgument if name == "grid run" && !words.contains(&"--") => {
+            Some("put `--` before a command, as in `grid run SERVICE -- ls -l`".to_owned())
+        }
         ErrorKind::ArgumentConflict => duration::wait_syntax_hint(words.iter().copied()),
         _ => None,
     };

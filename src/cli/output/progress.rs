@@ -11,6 +11,7 @@ use super::phrases;
 use crate::delivery::Progress;
 use crate::types::NodeName;
 
+const TEMPLATE: &str = "{spinner} {prefix}  {elapsed_precise}  {wide_msg}";
 /// Sends that finish sooner get no bar.
 const SHOW_AFTER: Duration = Duration::from_millis(250);
 /// Interval for animating bars and checking for new ones.
@@ -105,8 +106,8 @@ fn watch(multi: &MultiProgress, machines: &Weak<Machines>) {
             if active.bar.is_some() || active.since.elapsed() < SHOW_AFTER {
                 continue;
             }
-            let bar = multi.add(ProgressBar::new_spinner());
-            if let Ok(style) = ProgressStyle::with_template("{spinner} {prefix}  {wide_msg}") {
+            let bar = multi.add(ProgressBar::new_spinner().with_elapsed(active.since.elapsed()));
+            if let Ok(style) = ProgressStyle::with_template(TEMPLATE) {
                 bar.set_style(style);
             }
             bar.set_prefix(node.to_string());

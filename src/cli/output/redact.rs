@@ -14,6 +14,11 @@ fn is_base64(c: char) -> bool {
     c.is_ascii_alphanumeric() || "+/=".contains(c)
 }
 
+/// Rules out [`keys`] for many lines at once.
+pub(crate) fn may_have_key(text: &str) -> bool {
+    memchr::memmem::find(text.to_ascii_uppercase().as_bytes(), b"KEY-").is_some()
+}
+
 /// Replaces each character of an age or PEM private key with `*`, so that columns stay aligned.
 pub(crate) fn keys(text: &str) -> Cow<'_, str> {
     let upper = text.to_ascii_uppercase();

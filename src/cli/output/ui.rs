@@ -186,6 +186,19 @@ impl Ui {
         io::stdout().is_terminal()
     }
 
+    /// The escape sequences of `style` on stdout, which are none without colour.
+    pub(in crate::cli) fn result_style(&self, style: TextStyle) -> anstyle::Style {
+        match self.out.current_choice() {
+            ColorChoice::Never => anstyle::Style::new(),
+            _ => style.style(),
+        }
+    }
+
+    /// Prints text that is clean already, and has only the styles of [`Ui::result_style`], without another pass.
+    pub(in crate::cli) fn result_block(&mut self, text: &str) -> Result<(), CommandError> {
+        check_written(io::stdout().write_all(text.as_bytes()))
+    }
+
     /// Prints a line to stdout.
     /// Fails if the write fails for any reason other than a closed pipe.
     pub fn result(&mut self, line: &Line) -> Result<(), CommandError> {
@@ -476,19 +489,23 @@ impl Ui {
         let written = with_bars_suspended(&self.bars, || {
             out.write_all(bytes).and_then(|()| out.flush())
         });
-        match written {
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-            Err(error) => Err(CommandError::new(
-                Exit::Failed,
-                anyhow::Error::new(error).context("cannot write to stdout"),
-            )),
-            Ok(()) => Ok(()),
-        }
+        check_written(written)
     }
 
     fn write_err(&mut self, bytes: &[u8]) {
         self.earlier_findings = self.findings.locked().len();
         write_err(&mut self.err, &self.bars, bytes);
+    }
+}
+
+fn check_written(written: io::Result<()>) -> Result<(), CommandError> {
+    match written {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        Err(error) => Err(CommandError::new(
+            Exit::Failed,
+            anyhow::Error::new(error).context("cannot write to stdout"),
+        )),
+        Ok(()) => Ok(()),
     }
 }
 

@@ -3,6 +3,7 @@
 //! Input travels in the frames that `forward` in exec.sh reads. Its end is a frame too, so a command never takes a lost
 //! connection for the end of its input.
 
+use std::collections::VecDeque;
 use std::io;
 use std::time::{Duration, Instant};
 
@@ -41,7 +42,8 @@ pub(super) struct InputLink<'a> {
     input: Option<&'a mut dyn Input>,
     /// The command's terminal on the machine, or empty. `None` while no input is sent.
     device: Option<String>,
-    outgoing: Vec<u8>,
+    /// The rest of the current frame.
+    outgoing: VecDeque<u8>,
     last_frame: Instant,
 }
 
@@ -51,7 +53,7 @@ impl<'a> InputLink<'a> {
             link,
             input,
             device: None,
-            outgoing: Vec::new(),
+            outgoing: VecDeque::new(),
             last_frame: Instant::now(),
         }
     }
@@ -67,7 +69,7 @@ impl<'a> InputLink<'a> {
         };
         for _ in 0..MAX_WRITES_PER_READ {
             if self.outgoing.is_empty() {
-                self.outgoing = match input.next()? {
+                let frame = match input.next()? {
                     Some(InputEvent::Data(bytes)) => {
                         [format!("data {}\n", bytes.len()).into_bytes(), bytes].concat()
                     }
@@ -78,9 +80,12 @@ impl<'a> InputLink<'a> {
                     None if self.last_frame.elapsed() >= KEEPALIVE_INTERVAL => b"\n".to_vec(),
                     None => break,
                 };
-                self.last_frame = Instant::now();
+                (self.outgoing, self.last_frame) = (frame.into(), Instant::now());
             }
-            match self.link.write_some(&self.outgoing, deadline) {
+            match self
+                .link
+                .write_some(self.outgoing.make_contiguous(), deadline)
+            {
                 Ok(0) => break,
                 Ok(count) => drop(self.outgoing.drain(..count)),
                 // The next read tells whether the command has finished or the connection is lost.

@@ -19,7 +19,7 @@ pub(super) struct Index {
 
 fn slot(head: Head) -> usize {
     // Fibonacci hashing.
-    (u32::from_be_bytes(head).wrapping_mul(0x9e37_79b9) >> (u32::BITS - SLOT_BITS)) as usize
+    (u32::from_le_bytes(head).wrapping_mul(0x9e37_79b9) >> (u32::BITS - SLOT_BITS)) as usize
 }
 
 impl Index {
@@ -41,24 +41,37 @@ impl Index {
         // A cut within a character leaves a replacement character.
         let damaged = line.len() - line.trim_end_matches(char::REPLACEMENT_CHARACTER).len();
         let line = line.as_bytes();
-        let (mut found, mut rest) = (Vec::<Range<usize>>::new(), line);
-        while let [a, b, c, d, ..] = *rest {
-            let head = [a, b, c, d];
-            if let Some(true) = self.slots.get(slot(head))
+        let mut found = Vec::<Range<usize>>::new();
+        let mut next = 0;
+        while let Some(start) = self.find_head(line, next) {
+            next = start + 1;
+            if let Some(rest) = line.get(start..)
+                && let Some(&head) = rest.first_chunk()
                 && let Some(intact) = rest.get(..rest.len().saturating_sub(damaged))
                 && let Some(length) = self.match_length(head, rest, intact, min_prefix)
             {
-                let start = line.len() - rest.len();
                 match found.last_mut() {
                     Some(last) if start < last.end => last.end = last.end.max(start + length),
                     _ => found.push(start..start + length),
                 }
             }
+        }
+        found
+    }
+
+    /// The first offset from `start` on at which a text may begin. This loop sees every byte of the output.
+    fn find_head(&self, line: &[u8], start: usize) -> Option<usize> {
+        let slots = self.slots.first_chunk::<{ 1 << SLOT_BITS }>()?;
+        let mut rest = line.get(start..)?;
+        while let [a, b, c, d, ..] = *rest {
+            if let Some(true) = slots.get(slot([a, b, c, d])) {
+                return Some(line.len() - rest.len());
+            }
             if let [_, tail @ ..] = rest {
                 rest = tail;
             }
         }
-        found
+        None
     }
 
     /// The length of the longest text at the start of `rest`, or else that of `rest` if its `intact` part is a

@@ -7,6 +7,7 @@ use zeroize::Zeroizing;
 
 use crate::delivery::protocol::message::printable;
 use crate::types::Secret;
+use crate::types::text::is_plain_ascii;
 
 pub(super) fn is_unprintable(c: char) -> bool {
     printable(c) == char::REPLACEMENT_CHARACTER
@@ -24,6 +25,12 @@ pub(super) fn search(
     line: &str,
     find: impl FnOnce(&str) -> Vec<Range<usize>>,
 ) -> Vec<Range<usize>> {
+    if is_plain_ascii(line) {
+        return match memchr::memchr(b'\t', line.as_bytes()) {
+            Some(_) => find(&line.replace('\t', " ")),
+            None => find(line),
+        };
+    }
     if line.chars().all(|c| printable(c) == c) {
         return find(line);
     }

@@ -30,6 +30,8 @@ pub struct ServiceNames {
     pub provides: bool,
     /// The providers that it consumes.
     pub consumes: BTreeSet<ServiceName>,
+    /// Its processes that have a schedule.
+    pub jobs: BTreeSet<ServiceName>,
 }
 
 impl Names {
@@ -81,6 +83,10 @@ pub(crate) fn names_in(directory: &Utf8Path, environment: Option<&EnvironmentNam
                     // Only valid names are safe to print.
                     .filter(|text| MachinesRef::parse(text).is_ok())
                     .map(str::to_owned)
+                    .collect(),
+                jobs: named(service, "run")
+                    .filter(|(_, process)| process.contains_key("schedule"))
+                    .filter_map(|(job, _)| ServiceName::new(job).ok())
                     .collect(),
                 provides: service.contains_key("provides"),
                 consumes: consumes

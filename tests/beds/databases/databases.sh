@@ -29,6 +29,12 @@ returns 1 get shop first
 cp -r "$B/bound/shop" "$B/bound/first"
 # shellcheck disable=SC2016
 returns "$(entry shop uri)" sh -c '. "$0" && echo "${DATABASE_URL:-$REDIS_URL}"' "$B/machines/borealis/current/services/shop/shop.env"
+whoami='SELECT CURRENT_USER;'
+[ "$KIND" != redis ] || whoami='ACL WHOAMI'
+"$GRID" --mesh "$MESH" connect db/shop <<<"$whoami" >"$OUT" 2>&1 || fail "grid connect failed"
+matches 'bed\.(shop\.1|db\.shop\.write)'
+"$GRID" --mesh "$MESH" connect db/shop --admin <<<"$whoami" >"$OUT" 2>&1 || fail "grid connect --admin failed"
+matches 'postgres|root|operator|default'
 before=$(trace atlas && trace borealis)
 idle
 [ "$before" = "$(trace atlas && trace borealis)" ] || fail "an idle push changed files"

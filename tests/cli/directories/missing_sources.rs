@@ -51,6 +51,8 @@ fn every_command_gives_its_usual_result_or_the_error_of_the_missing_source() {
         ("logs web", 0, "a line of the journal"),
         ("exec atlas -- echo hello", 0, "hello"),
         ("exec atlas --show-secrets -- echo hello", 0, "hello"),
+        ("run web -- echo hello", 0, "hello"),
+        ("connect accounts/billing", 2, "is not a PostgreSQL"),
         ("history", 0, "push --all"),
         ("provisions", 0, "billing"),
         ("set-aside", 0, ""),

@@ -116,6 +116,7 @@ pub(super) const CASES: &[Case] = &[
         repair: nothing,
     },
     Case { name: "a service has no `run`", arrange: all_current, reported_by: &["logs notice"], repair: nothing },
+    Case { name: "a command lacks its dashes", arrange: all_current, reported_by: &["run notice true", "run notice ls -l", "notice run"], repair: nothing },
     Case { name: "a follower's version is gone", arrange: outdated_follower, reported_by: &["rollback app"], repair: nothing },
     Case { name: "a push did not end", arrange: killed, reported_by: &["history 2", "unassign notice"], repair: nothing },
     Case {

@@ -1,85 +1,193 @@
-//! Prints the events of `grid exec`, and derives its exit status from them.
+//! Prints the events of an [`Execution`], and derives its exit status from them.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use super::{Arguments, stdin};
+use super::{Caller, Execution, Mode, stdin};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{count, first_of};
+use crate::cli::output::redact;
 use crate::cli::ui::{Line, TextStyle, Ui, clean};
 use crate::cli::view::exec::ExecView;
-use crate::delivery::Secrets;
 use crate::delivery::exec::ExecEvent;
+use crate::delivery::{Failure, Secrets};
 use crate::types::NodeName;
+use crate::types::text::is_plain_ascii;
 
 pub(super) struct EventPrinter<'a> {
     ui: &'a mut Ui,
     secrets: Secrets,
+    caller: Caller,
     machine_count: usize,
     name_width: usize,
     /// The machines on which the command has not succeeded.
     failed: BTreeSet<NodeName>,
+    last_code: Option<u8>,
     /// Printing ends at its first error, while the commands run on.
     printed: Result<(), CommandError>,
     /// Whether the output differs from the command's own.
     is_altered: bool,
-    /// Whether altered output gets a note about `--raw`.
-    suggests_raw: bool,
 }
 
 impl<'a> EventPrinter<'a> {
-    pub fn new(
-        ui: &'a mut Ui,
-        arguments: &Arguments,
-        nodes: &BTreeSet<NodeName>,
-        secrets: Secrets,
-    ) -> Self {
+    pub fn new(ui: &'a mut Ui, execution: &Execution, secrets: Secrets) -> Self {
+        let nodes = &execution.nodes;
         let widths = nodes.iter().map(|node| node.as_str().len());
-        let is_prefixed = arguments.passthrough_option().is_none();
+        let is_prefixed = execution.mode == Mode::Lines && execution.caller == Caller::Exec;
         Self {
+            ui,
             secrets,
+            caller: execution.caller,
             machine_count: nodes.len(),
             name_width: widths.max().unwrap_or(0),
             failed: nodes.clone(),
+            last_code: None,
             printed: Ok(()),
             is_altered: is_prefixed && nodes.len() == 1 && stdin::is_output_saved(),
-            suggests_raw: !arguments.is_generated && !ui.json && !ui.result_is_on_a_terminal(),
-            ui,
         }
     }
 
     pub fn record(&mut self, node: NodeName, event: ExecEvent) {
-        if let ExecEvent::Output { line, truncated } = &event {
-            self.is_altered = self.is_altered
-                || *truncated
-                || line.contains('\u{fffd}')
-                || clean(&self.secrets.redact(line.clone())) != *line;
-        }
-        if matches!(event, ExecEvent::Finished(Ok(0))) {
-            self.failed.remove(&node);
+        if let ExecEvent::Finished(Ok(code)) = event {
+            self.last_code = Some(code);
+            if code == 0 {
+                self.failed.remove(&node);
+            }
         }
         if self.printed.is_ok() {
-            self.printed = print(self.ui, &view(node, event, &self.secrets), self.name_width);
+            self.printed = match event {
+                ExecEvent::Output { lines, truncated } if self.ui.json => {
+                    self.print_json(&node, &lines, truncated)
+                }
+                ExecEvent::Output { lines, truncated } => {
+                    self.print_block(&node, &lines, truncated)
+                }
+                ExecEvent::Finished(result) => self.print_end(node, result),
+            };
         }
     }
 
-    /// Prints the standard error of a command with `--raw`.
+    fn print_json(
+        &mut self,
+        node: &NodeName,
+        lines: &str,
+        truncated: bool,
+    ) -> Result<(), CommandError> {
+        lines.split('\n').try_for_each(|line| {
+            let event = ExecView::Output {
+                node: node.clone(),
+                line: self.secrets.redact(line.to_owned()),
+                truncated,
+            };
+            self.ui.json(&event, true)
+        })
+    }
+
+    /// Prints the lines in one write. A secret is recognised within a line, so the end of a block cannot hide one.
+    fn print_block(
+        &mut self,
+        node: &NodeName,
+        lines: &str,
+        truncated: bool,
+    ) -> Result<(), CommandError> {
+        let (style, width) = (self.ui.result_style(TextStyle::Strong), self.name_width);
+        let is_prefixed = self.caller != Caller::Transparent;
+        let prefix = format!("{style}{:width$} |{style:#}", node.as_str());
+        let may_have_key = redact::may_have_key(lines);
+        let (mut text, mut start) = (String::with_capacity(lines.len() * 2), 0);
+        for end in memchr::memchr_iter(b'\n', lines.as_bytes()).chain([lines.len()]) {
+            let line = lines.get(start..end).unwrap_or_default();
+            start = end + 1;
+            let shown = self.printable(line, may_have_key);
+            if is_prefixed {
+                let shown = shown.trim_end_matches(' ');
+                text.extend([prefix.as_str(), if shown.is_empty() { "" } else { " " }, shown]);
+            } else {
+                text.push_str(&shown);
+            }
+            text.push_str(if truncated { " [truncated]\n" } else { "\n" });
+        }
+        self.is_altered |= truncated;
+        self.ui.result_block(&text)
+    }
+
+    /// `line` without secrets, private keys, and control characters other than tabs.
+    fn printable<'l>(&mut self, line: &'l str, may_have_key: bool) -> Cow<'l, str> {
+        let redacted = self.secrets.redacted(0, line);
+        if redacted.is_none() && !may_have_key && is_plain_ascii(line) {
+            return line.into();
+        }
+        let masked = redact::keys(redacted.as_deref().unwrap_or(line).trim_end_matches('\r'));
+        let shown = masked.split('\t').map(clean).collect::<Vec<_>>().join("\t");
+        self.is_altered |= shown != line || line.contains(char::REPLACEMENT_CHARACTER);
+        shown.into()
+    }
+
+    fn print_end(
+        &mut self,
+        node: NodeName,
+        result: Result<u8, Failure>,
+    ) -> Result<(), CommandError> {
+        let width = self.name_width;
+        let prefix = Line::new().look(TextStyle::Bad, format!("{:width$} | ", node.as_str()));
+        let event = match result {
+            Ok(code) => ExecView::Exited { node, code },
+            Err(mut failure) => {
+                if self.caller != Caller::Exec {
+                    failure.cause = failure.cause.replace(" (--timeout)", "");
+                }
+                let failure = failure.into();
+                ExecView::Failed { node, failure }
+            }
+        };
+        match &event {
+            _ if self.ui.json => self.ui.json(&event, true)?,
+            ExecView::Exited {
+                code: code @ 1.., ..
+            } if self.caller != Caller::Transparent => {
+                self.ui
+                    .note(&prefix.plain(format!("command exited with {code}")));
+            }
+            ExecView::Failed { failure, .. } => {
+                for line in std::iter::once(&failure.cause)
+                    .chain(&failure.output)
+                    .chain(&failure.hint)
+                {
+                    self.ui.note(&prefix.clone().plain(line));
+                }
+            }
+            ExecView::Exited { .. } | ExecView::Output { .. } => {}
+        }
+        Ok(())
+    }
+
+    /// Prints the standard error of a command in [`Mode::Raw`].
     pub fn print_errors(&self, lines: &[String]) {
         let print_error = self.ui.stderr_printer();
         for line in lines {
-            print_error(&Line::of(line));
+            print_error(&Line::of(line.replace('\t', " ")));
         }
     }
 
     pub fn finish(self) -> crate::cli::Result {
         self.printed?;
-        if self.is_altered && self.suggests_raw {
-            self.ui.note(&Line::note(
-                "the output is not as the command wrote it: lines were prefixed, cut or altered; --raw passes it \
-                 through unchanged",
-            ));
+        if self.is_altered && !self.ui.json && !self.ui.result_is_on_a_terminal() {
+            let note = match self.caller {
+                Caller::Exec => Some("prefixed, cut or altered; --raw"),
+                Caller::Transparent => Some("cut or altered; `exec --raw`"),
+                Caller::Generated => None,
+            };
+            if let Some(note) = note {
+                self.ui.note(&Line::note(format!(
+                    "the output is not as the command wrote it: lines were {note} passes it through unchanged"
+                )));
+            }
         }
         if self.failed.is_empty() {
             return Ok(Exit::Done);
+        }
+        if let (Caller::Transparent, Some(code)) = (self.caller, self.last_code) {
+            return Ok(Exit::Command(code));
         }
         let failures = self.failed.len();
         let machines = count(self.machine_count, "machine");
@@ -89,52 +197,4 @@ impl<'a> EventPrinter<'a> {
         )));
         Ok(Exit::Incomplete)
     }
-}
-
-fn view(node: NodeName, event: ExecEvent, secrets: &Secrets) -> ExecView {
-    match event {
-        ExecEvent::Output { line, truncated } => ExecView::Output {
-            node,
-            line: secrets.redact(line),
-            truncated,
-        },
-        ExecEvent::Finished(Ok(code)) => ExecView::Exited { node, code },
-        ExecEvent::Finished(Err(failure)) => ExecView::Failed {
-            node,
-            failure: failure.into(),
-        },
-    }
-}
-
-fn print(ui: &mut Ui, event: &ExecView, width: usize) -> Result<(), CommandError> {
-    let prefix =
-        |style, node: &NodeName| Line::new().look(style, format!("{:width$} | ", node.as_str()));
-    match event {
-        _ if ui.json => ui.json(event, true)?,
-        ExecView::Output {
-            node,
-            line,
-            truncated,
-        } => {
-            let line = prefix(TextStyle::Strong, node).plain(line.trim_end_matches('\r'));
-            ui.result(
-                &line
-                    .plain(if *truncated { " [truncated]" } else { "" })
-                    .verbatim(),
-            )?;
-        }
-        ExecView::Exited { code: 0, .. } => {}
-        ExecView::Exited { node, code } => {
-            ui.note(&prefix(TextStyle::Bad, node).plain(format!("command exited with {code}")))
-        }
-        ExecView::Failed { node, failure } => {
-            for line in std::iter::once(&failure.cause)
-                .chain(&failure.output)
-                .chain(&failure.hint)
-            {
-                ui.note(&prefix(TextStyle::Bad, node).plain(line));
-            }
-        }
-    }
-    Ok(())
 }

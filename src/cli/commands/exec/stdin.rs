@@ -1,9 +1,10 @@
 //! Standard input and the terminal, as the input of `grid exec`.
 
-use std::io::{self, Read as _};
+use std::io::{self, IsTerminal as _, Read as _};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use rustix::buffer::spare_capacity;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FileType, fstat};
 use rustix::io::{Errno, ioctl_fionread};
@@ -12,15 +13,22 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
 use crate::delivery::exec::{Input, InputEvent, WindowSize};
 
-const CHUNK_BYTES: usize = 64 * 1024;
+/// The machine starts a process for each block.
+const BLOCK_BYTES: usize = 1024 * 1024;
+/// After a read of this size, a program is writing, and the block waits for [`REFILL_TIME`] to get more.
+const BULK_BYTES: usize = 4096;
+const REFILL_TIME: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 2_000_000,
+};
 /// The limit on input for several machines, which is held in memory.
 const MAX_COPIED_BYTES: usize = 64 * 1024 * 1024;
 
-/// The pending events of standard input.
-fn events() -> io::Result<PollFlags> {
+/// The events of standard input within `timeout`.
+fn events(timeout: Timespec) -> io::Result<PollFlags> {
     let stdin = io::stdin();
     let mut streams = [PollFd::new(&stdin, PollFlags::IN)];
-    match poll(&mut streams, Some(&Timespec::default())) {
+    match poll(&mut streams, Some(&timeout)) {
         Ok(_) | Err(Errno::INTR) => Ok(streams[0].revents()),
         Err(error) => Err(error.into()),
     }
@@ -30,10 +38,17 @@ fn events() -> io::Result<PollFlags> {
 pub(super) fn is_piped() -> bool {
     let has_data = || ioctl_fionread(io::stdin()).is_ok_and(|bytes| bytes != 0);
     match fstat(io::stdin()).map(|stat| FileType::from_raw_mode(stat.st_mode)) {
-        Ok(FileType::Fifo) => events().is_ok_and(|events| events != PollFlags::HUP),
+        Ok(FileType::Fifo) => {
+            events(Timespec::default()).is_ok_and(|events| events != PollFlags::HUP)
+        }
         Ok(FileType::RegularFile | FileType::Socket) => has_data(),
         _ => false,
     }
+}
+
+/// Whether both standard input and standard output are terminals.
+pub(in crate::cli) fn is_on_terminal() -> bool {
+    io::stdin().is_terminal() && io::stdout().is_terminal()
 }
 
 /// Whether standard output is a file of its own, rather than a log that it shares with standard error.
@@ -52,25 +67,24 @@ pub(super) struct Stream {
 
 impl Input for Stream {
     fn next(&mut self) -> io::Result<Option<InputEvent>> {
-        if self.has_ended || events()?.is_empty() {
-            return Ok(None);
-        }
-        let mut bytes = vec![0; CHUNK_BYTES];
-        // The standard library's buffer would hide data from `poll`.
-        match rustix::io::read(io::stdin(), bytes.as_mut_slice()) {
-            Ok(0) => {
-                self.has_ended = true;
-                Ok(Some(InputEvent::End))
+        let (mut block, mut timeout) = (Vec::new(), Timespec::default());
+        while !self.has_ended && block.len() < BLOCK_BYTES && !events(timeout)?.is_empty() {
+            block.reserve_exact(BLOCK_BYTES - block.len());
+            // The standard library's buffer would hide data from `poll`.
+            match rustix::io::read(io::stdin(), spare_capacity(&mut block)) {
+                Ok(0) if block.is_empty() => {
+                    self.has_ended = true;
+                    return Ok(Some(InputEvent::End));
+                }
+                Ok(BULK_BYTES..) => timeout = REFILL_TIME,
+                Ok(_) | Err(Errno::INTR | Errno::AGAIN) => break,
+                Err(error) => {
+                    let cause = format!("failed to read standard input: {error}");
+                    return Err(io::Error::other(cause));
+                }
             }
-            Ok(count) => {
-                bytes.truncate(count);
-                Ok(Some(InputEvent::Data(bytes)))
-            }
-            Err(Errno::INTR | Errno::AGAIN) => Ok(None),
-            Err(error) => Err(io::Error::other(format!(
-                "failed to read standard input: {error}"
-            ))),
         }
+        Ok((!block.is_empty()).then_some(InputEvent::Data(block)))
     }
 }
 
@@ -104,7 +118,7 @@ impl Recording {
 
 impl Input for Recording {
     fn next(&mut self) -> io::Result<Option<InputEvent>> {
-        let (mut chunks, index) = (self.bytes.chunks(CHUNK_BYTES), self.next_chunk);
+        let (mut chunks, index) = (self.bytes.chunks(BLOCK_BYTES), self.next_chunk);
         self.next_chunk += 1;
         Ok(if index == chunks.len() {
             Some(InputEvent::End)

@@ -1,0 +1,110 @@
+//! `grid run`, and the spinner. The bed `on-call` runs jobs against systemd.
+
+use crate::support::{Bench, Seen, events, one_service, schema};
+
+/// Runs grid on a terminal, with the pairs of `dialogue` as tests/terminal.py takes them.
+pub fn on_terminal(bench: &Bench, dialogue: &[&str], arguments: &[&str]) -> Seen {
+    let mut python = bench.around("python3");
+    python
+        .env("TERM", "xterm")
+        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/terminal.py"))
+        .args(dialogue)
+        .args(["--", env!("CARGO_BIN_EXE_grid")])
+        .args(arguments);
+    bench.seen(python.output().unwrap(), arguments)
+}
+
+fn on_two_machines(rest: &str) -> Bench {
+    let bench = one_service(rest);
+    bench.edit(
+        "[services.app]\nnode = \"m\"",
+        "[nodes.n]\ncourier = 'local'\nroot = 'n'\n[services.app]\nnodes = ['m', 'n']",
+    );
+    bench
+}
+
+#[test]
+fn a_command_runs_once_with_its_input_and_exit_code_and_secrets_are_redacted() {
+    let bench = on_two_machines(
+        "env.KEY = '{{ secrets.key }}'\n[secrets]\nkey = { command = ['echo', 'Qx7+Zk9+Wm2'] }",
+    );
+    let never_pushed = bench.grid(&["run", "app", "--", "true"]);
+    never_pushed.exits(4).prints("app is not deployed");
+    bench.grid(&["push", "--all"]).exits(0);
+    let command = ["run", "app", "--", "sh", "-c", "cat; echo $KEY; exit 42"];
+    let seen = bench.grid_reading(b"a\tb \n", &command).exits(42);
+    assert_eq!(seen.raw(), b"a\tb \n[redacted]\n");
+    bench.grid(&["run", "app", "--", "absent"]).exits(127);
+
+    let seen = bench.grid(&["run", "app", "--node", "n", "--json", "--", "true"]);
+    let events = events(&seen.exits(0));
+    schema::hold("exec", &events);
+    let end = serde_json::json!({"event": "exited", "node": "n", "code": 0});
+    assert_eq!(events, [end]);
+}
+
+#[test]
+fn a_command_avoids_a_machine_that_is_on_hold() {
+    let bench = on_two_machines("env.A = 'a'");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.grid(&["hold", "m", "repair"]).exits(0);
+    let seen = bench.grid(&["run", "app", "--", "printenv", "GRID_RELEASE"]);
+    seen.exits(0).prints("/n/current/");
+}
+
+#[test]
+fn the_programs_of_dependencies_are_on_the_path() {
+    for directory in ["bin", ".bin"] {
+        let bench = one_service(&format!(
+            "files = [{{ path = 'tool', source = 'tool' }}]\nenv.PATH = '/usr/bin:/bin'\n\
+             dependencies = {{ inputs = ['tool'], output = 'vendor', \
+             build = ['install', '-D', 'tool', 'vendor/{directory}/tool'] }}"
+        ));
+        bench.file("tool", "#!/bin/sh\necho \"got $1\"\n");
+        bench.grid(&["push", "--all"]).exits(0);
+        let seen = bench.grid(&["run", "app", "--", "tool", "a b"]).exits(0);
+        assert_eq!(seen.stdout(), "got a b\n");
+    }
+}
+
+#[test]
+fn a_command_gets_a_terminal_and_is_recorded_without_its_words() {
+    require!("python3");
+    let bench = one_service("env.A = 'a'");
+    bench.grid(&["push", "--all"]).exits(0);
+    let script = "test -t 0 && printf 'code? ' && read -r code && exit $code";
+    let command = ["run", "app", "--", "sh", "-c", script];
+    let seen = on_terminal(&bench, &["code? ", "9\r"], &command);
+    seen.exits(9).prints("[restored]");
+    let history = bench.grid(&["history"]).prints("run app").all();
+    assert!(!history.contains("read -r"), "{history}");
+}
+
+#[test]
+fn a_word_that_is_no_job_gets_a_hint_of_the_dashes() {
+    let bench =
+        one_service("run.web = ['true']\nrun.nightly = { command = ['true'], schedule = 'daily' }");
+    for (line, text) in [
+        ("run app bash", "`grid run app -- bash`"),
+        ("run app web", "app has no job web; it has nightly"),
+        ("run app python manage.py", "put `--` before a command"),
+        ("run app ls -l", "put `--` before a command"),
+        ("run app", "grid run app nightly"),
+        ("run app nightly -- true", "cannot be used with"),
+        ("run ap nightly", "did you mean app?"),
+        ("run app nightly --node nowhere", "nowhere"),
+    ] {
+        let words: Vec<_> = line.split(' ').collect();
+        bench.grid(&words).exits(2).prints(text);
+    }
+    bench.grid(&["run", "app", "--", ""]).exits(2);
+}
+
+#[test]
+fn the_spinner_of_a_push_shows_the_elapsed_time() {
+    require!("python3");
+    let bench = one_service("apply = ['sleep', '1.5']");
+    let seen = on_terminal(&bench, &[], &["push", "--all"]).exits(0);
+    let shown = String::from_utf8_lossy(seen.raw());
+    assert!(shown.contains("m  00:00:01  "), "{shown}");
+}
