@@ -7,11 +7,11 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("Getting started", &["try", "init", "trust", "check"]),
     (
         "Deploying",
-        &["diff", "plan", "push", "rollback", "restart"],
+        &["diff", "plan", "push", "rollback", "restart", "maintenance"],
     ),
     (
         "Inspecting",
-        &["status", "logs", "history", "compose", "graph"],
+        &["status", "ps", "logs", "history", "compose", "graph"],
     ),
     (
         "Machines and services",

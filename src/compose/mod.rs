@@ -39,6 +39,7 @@ pub(crate) use self::application::container::limits::Limits as ContainerLimits;
 pub(crate) use self::versions::is_equivalent;
 pub(crate) use self::versions::template_inputs::{reads_removed_secret, secrets_read_by};
 pub(crate) use self::web::home_page_script;
+pub(crate) use self::web::maintenance::depends_on_maintenance;
 pub use error::ComposeError;
 pub use render::{Composer, Composition};
 pub use world::World;

@@ -14,6 +14,7 @@ pub(crate) mod identities;
 pub(crate) mod known_hosts;
 pub(crate) mod layout;
 pub(crate) mod lint;
+pub(crate) mod maintenance;
 pub(crate) mod persist;
 pub(crate) mod processes;
 pub(crate) mod push;

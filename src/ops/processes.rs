@@ -1,5 +1,7 @@
 //! Reads the journal and the state of the processes in `run`.
 
+pub(crate) mod listing;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -16,7 +16,7 @@ use super::report::job_waits::job_waits;
 use super::report::problems::{OpenProblem, ProblemKind, open_problems, verdict};
 use super::report::rollouts::final_statuses;
 use super::report::stopped::StoppedProcess;
-use super::report::{Report, Verdict, Waiting, report};
+use super::report::{Report, Verdict, Waiting, report, windows};
 use super::rollout::migrations::migrations_ahead;
 use crate::compose::World;
 use crate::compose::rules::jobs::outlives_release;
@@ -136,6 +136,7 @@ pub(super) fn conclude(
         report.out_of_rounds.clear();
     }
     add_keeping(&mut report, inputs, state, progress);
+    add_maintenance(&mut report, inputs, &world);
     let mut problems = open_problems(&world, &report);
     // A push that keeps versions was not asked to deliver those edits.
     let is_unasked = |problem: &mut OpenProblem| {
@@ -265,6 +266,26 @@ fn add_keeping(report: &mut Report, inputs: &Inputs<'_>, state: &CachedState, pr
     report.current = report.current.saturating_sub(untouched.count());
     if let Some(note) = left_behind_note(&left) {
         inputs.note(note);
+    }
+}
+
+/// `grid maintenance` also answers for the balancers that it has left out, such as one on hold.
+fn add_maintenance(report: &mut Report, inputs: &Inputs<'_>, world: &World<'_>) {
+    let is_left_out = |node: &NodeName, route: &ServiceName| {
+        inputs.deploy.scope.maintained_route() == Some(route) && !report.failed.contains_key(node)
+    };
+    let faults = windows::outdated_routes(world, Severity::Fault, is_left_out);
+    let warnings = windows::outdated_routes(world, Severity::Warning, |node, route| {
+        !is_left_out(node, route)
+    });
+    for fault in &faults {
+        let service = fault.service.clone();
+        report
+            .refused
+            .extend(service.map(|name| (name, fault.to_string())));
+    }
+    for finding in [windows::notes(world), warnings, faults].concat() {
+        inputs.note(finding);
     }
 }
 

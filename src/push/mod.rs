@@ -112,6 +112,7 @@ pub(crate) use logins::probe::probe_logins;
 pub(crate) use remote::Remote;
 pub(crate) use report::job_waits::job_waits;
 pub(crate) use report::stopped::StoppedProcess;
+pub(crate) use report::windows::maintenance_findings;
 pub(crate) use rollout::migrations::migrations_ahead;
 use run::Run;
 pub(crate) use sites::diagnosis as site_diagnosis;

@@ -63,6 +63,7 @@ impl Run<'_> {
     fn prepare(&mut self, couriers: &mut dyn Dispatch) -> Result<(), PushError> {
         self.fail_all(self.inputs.hooks.rejected_hosts.failures());
         self.minter().mint_secrets()?;
+        self.pass_on_windows();
         // Settling forgets the release of a reinstalled machine, which may be the only trace of its data.
         let mut records = tracking::with_known_copies(self.inputs.mesh, &self.state);
         tracking::mark_unique_files(&mut records);

@@ -35,6 +35,7 @@ impl Run<'_> {
                 });
             return Ok(());
         }
+        self.pass_on_windows();
         let records = tracking::track(self.inputs.mesh, &self.state);
         self.state.set_data(records);
         if !self.state.deployments.services.is_empty() {

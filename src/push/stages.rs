@@ -34,6 +34,14 @@ const STAGES: &[&[Stage]] = &[
 /// `grid restart` delivers nothing, so it neither prepares a change nor moves data.
 const RESTART_STAGES: &[&[Stage]] = &[ISOLATION, ROUNDS, CONFIRMATIONS, RESTARTS, FINAL_TESTS];
 
+/// `grid maintenance` must also work for a broken service, and must not repair it.
+const MAINTENANCE_STAGES: &[&[Stage]] = &[ROUNDS, ROUTE_TESTS];
+
+const ROUTE_TESTS: &[Stage] = &[
+    |planner| boxed(planner.test_affected_services()),
+    |planner| boxed(planner.visit_web_services()),
+];
+
 /// This comes first, because the application may hang until it has run.
 const LOCKS: &[Stage] = &[|planner| boxed(planner.end_migration_sessions())];
 
@@ -112,7 +120,9 @@ impl Planner<'_> {
 
     /// The steps that are due. Only one may run before the push plans again.
     pub fn steps(&self) -> impl Iterator<Item = Box<dyn Step>> {
-        let stages = if self.only_restarts() {
+        let stages = if self.inputs.deploy.scope.maintained_route().is_some() {
+            MAINTENANCE_STAGES
+        } else if self.only_restarts() {
             RESTART_STAGES
         } else {
             STAGES

@@ -14,6 +14,7 @@ use crate::state::deployment::{Deployment, DeploymentUpdate};
 use crate::state::drains::OpenDrain;
 use crate::state::health::HealthRecords;
 use crate::state::images::ImageRecord;
+use crate::state::maintenance::Windows;
 use crate::state::manifest::Grant;
 use crate::state::sent::Machine;
 use crate::store::{Change, Contents, State, Store, StoreError};
@@ -239,6 +240,17 @@ impl<'a> StoredState<'a> {
         if records != self.state.deployments.data {
             self.state.edit().deployments.data.clone_from(&records);
             self.deployment_update.data = Some(records);
+        }
+    }
+
+    pub fn set_maintenance(&mut self, windows: Windows) {
+        if windows != self.state.deployments.maintenance {
+            self.state
+                .edit()
+                .deployments
+                .maintenance
+                .clone_from(&windows);
+            self.deployment_update.maintenance = Some(windows);
         }
     }
 

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::data::DataRecords;
 use super::drains::OpenDrains;
 use super::health::HealthRecords;
+use super::maintenance::Windows;
 use super::version::{Chunks, Version};
 use crate::types::{Digest, NodeName, ServiceName};
 
@@ -24,6 +25,7 @@ pub struct Deployments {
     pub(crate) data: DataRecords,
     pub(crate) health: HealthRecords,
     pub(crate) images: super::images::ImageRecords,
+    pub(crate) maintenance: Windows,
 }
 
 /// A change to [`Deployments`].
@@ -36,6 +38,7 @@ pub struct DeploymentUpdate {
     pub(crate) data: Option<DataRecords>,
     pub(crate) health: Option<HealthRecords>,
     pub(crate) images: Option<super::images::ImageRecords>,
+    pub(crate) maintenance: Option<Windows>,
 }
 
 impl Deployments {
@@ -55,6 +58,9 @@ impl Deployments {
         }
         if let Some(images) = &update.images {
             self.images.clone_from(images);
+        }
+        if let Some(windows) = &update.maintenance {
+            self.maintenance.clone_from(windows);
         }
         if let Some(health) = &update.health {
             self.health.clone_from(health);

@@ -14,6 +14,7 @@ pub(crate) mod handovers;
 pub(crate) mod health;
 pub(crate) mod images;
 pub(crate) mod location;
+pub(crate) mod maintenance;
 pub(crate) mod manifest;
 pub(crate) mod masks;
 mod packed_files;

@@ -143,6 +143,8 @@ pub(crate) const BALANCER_FILE: &str = "balancer";
 pub(crate) const WEB_MARKER: &str = "web.";
 /// The file of a route that refuses some visitors. It starts with [`WEB_MARKER`].
 pub(crate) const GUARDED_MARKER: &str = "web.guarded";
+/// The file that a route has while its service is in maintenance.
+pub(crate) const MAINTENANCE_PAGE: &str = "maintenance.page";
 const TIMEOUT_SUFFIX: &str = ".timeout";
 
 impl DeployStep {

@@ -17,6 +17,7 @@ pub(super) mod compression;
 mod deployment;
 mod identities;
 mod machine;
+mod maintenance;
 pub(super) mod owner;
 pub(super) mod secret;
 
@@ -33,6 +34,7 @@ pub(super) use deployment::{
 };
 pub(super) use identities::{AuthoritiesRecord, IdentityRecord};
 pub(super) use machine::MachineRecord;
+pub(super) use maintenance::MaintenanceRecord;
 
 /// The format that this grid reads and writes.
 pub(super) const FORMAT: u32 = 1;
@@ -63,6 +65,8 @@ pub(super) mod name {
     /// The places of the services' data, and unfinished transfers. Optional.
     pub const DATA: &str = "data";
     pub const IMAGES: &str = "images";
+    /// The services in maintenance. Optional.
+    pub const MAINTENANCE: &str = "maintenance";
     /// The contents that the last garbage collection kept. Optional, and not JSON.
     pub const CONTENT_INDEX: &str = "index";
     pub const DEPLOYMENTS: &str = "deployment/";
@@ -131,6 +135,7 @@ versioned!(
     AuthoritiesRecord,
     IdentityRecord,
     MachineRecord,
+    MaintenanceRecord,
     Manifest,
     JournalRecord
 );

@@ -39,6 +39,10 @@ pub fn outputs() -> Vec<(&'static str, schemars::Schema)> {
         ("history", output_schema::<HistoryView>()),
         ("plan", output_schema::<plan::PlanView>()),
         ("provisions", output_schema::<ProvisionsView>()),
+        (
+            "ps",
+            output_schema::<crate::ops::processes::listing::ProcessListing>(),
+        ),
         ("push", output_schema::<PushOutput>()),
         ("restore", output_schema::<backup::RestoreView>()),
         (

@@ -100,12 +100,14 @@ fn typed(bench: &Bench, shell: &str, keys: &str, wanted: &[&str]) -> String {
 }
 
 /// A line that ends in one key press, and what grid is then told.
-const LINES: [(&str, &str); 15] = [
+const LINES: [(&str, &str); 17] = [
     (r"grid pus\tatl\t", "[push][atlas]"),
     (r"grid push @\t", "[push][@eu]"),
     (r"grid push --beh\t", "[push][--behind]"),
     (r"grid assign billing bor\t", "[assign][billing][borealis]"),
     (r"grid unassign bi\t", "[unassign][billing]"),
+    (r"grid ps bi\t", "[ps][billing]"),
+    (r"grid maint\tbi\tof\t", "[maintenance][billing][off]"),
     (r"grid revoke broker/\t", "[revoke][broker/billing]"),
     (r"grid rotate bro\t", "[rotate][broker/billing]"),
     (r"grid rotate --site bor\t", "[rotate][--site][borealis]"),

@@ -44,6 +44,7 @@ mod outcome_messages;
 mod packages;
 mod pages;
 mod project_source;
+mod ps_and_maintenance;
 mod push;
 mod push_notes;
 mod queues;

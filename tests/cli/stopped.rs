@@ -32,7 +32,7 @@ fn a_process_with_clients_cannot_be_stopped() {
     for (keys, message) in [
         (
             "web = { domains = ['shop.example'], https = false }",
-            "http-request return status 503",
+            "`grid maintenance app on`",
         ),
         (
             "provides = { kind = 'custom', port = 7700 }",

@@ -37,8 +37,10 @@ use crate::push::{
 };
 use crate::state::bundle::Content;
 use crate::state::data::Place;
+use crate::state::deployment::DeploymentUpdate;
 use crate::state::images::ImageRecord;
-use crate::store::{IdentityError, MemoryStore, State, Store as _, SystemRandom};
+use crate::state::maintenance::Window;
+use crate::store::{Change, IdentityError, MemoryStore, State, Store as _, SystemRandom};
 use crate::types::{Digest, Era, NodeName, StoreId};
 
 const STORE: StoreId = StoreId([7; 8]);
@@ -94,6 +96,16 @@ impl Images for FakeImages {
 
 fn record_releases(loaded: &Loaded, sources: Arc<dyn Sources>, output: &Path) -> State {
     let mut store = MemoryStore::new(STORE, Era(1));
+    let window = Window {
+        since: jiff::Timestamp::UNIX_EPOCH,
+        is_frozen: false,
+        page: Default::default(),
+    };
+    let update = DeploymentUpdate {
+        maintenance: Some([("app".parse().unwrap(), window)].into()),
+        ..DeploymentUpdate::default()
+    };
+    store.commit(&[Change::Deployments(update)]).unwrap();
     let options = PushOptions {
         named: Named::Behind,
         max_rounds: None,
@@ -144,6 +156,7 @@ fn record_probes(couriers: &Couriers, loaded: &Loaded, state: &State, target: &T
     );
     let release = &*state.fleet[node].sent.as_ref().unwrap().manifest;
     ops::processes::probe(couriers, &mesh.name, &[(target.clone(), release)]);
+    ops::processes::listing::list(couriers, (mesh, &state.fleet), &[node.clone()].into(), None);
     let route = mesh.routes().next().cloned();
     let visit = Visit {
         route: route.unwrap(),

@@ -21,10 +21,12 @@ mod init;
 mod kept;
 mod library;
 mod logs;
+mod maintenance;
 mod man;
 mod move_data;
 mod plan;
 mod provisions;
+mod ps;
 mod push;
 mod restart;
 mod restore;
@@ -130,6 +132,10 @@ pub(super) enum Command {
     Restore(restore::Arguments),
     /// Move a service to another machine, with its data
     Move(move_data::Arguments),
+    /// List processes and jobs, with their state and resource use
+    Ps(ps::Arguments),
+    /// Turn a service's visitors away with a page, or let them in again
+    Maintenance(maintenance::Arguments),
 }
 
 /// The command's name, if it has no JSON output.
@@ -184,6 +190,8 @@ fn needs_sources(command: &Command) -> bool {
         | Command::Man(_)
         | Command::SetAside(_)
         | Command::Logs(_)
+        | Command::Ps(_)
+        | Command::Maintenance(_)
         | Command::Backup(_) => false,
     }
 }
@@ -241,5 +249,7 @@ pub(super) fn run(context: &mut Context, command: Command) -> Result {
         Command::Backup(arguments) => backup::run(context, &arguments),
         Command::Restore(arguments) => restore::run(context, &arguments),
         Command::Move(arguments) => move_data::run(context, &arguments),
+        Command::Ps(arguments) => ps::run(context, &arguments),
+        Command::Maintenance(arguments) => maintenance::run(context, &arguments),
     }
 }

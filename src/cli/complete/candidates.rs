@@ -251,6 +251,8 @@ mod tests {
         grid restore node: Machines
         grid move service: Service
         grid move node: Machines
+        grid ps service: Service
+        grid maintenance service: Service
         ");
     }
 

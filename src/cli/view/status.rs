@@ -17,6 +17,16 @@ use crate::push::{FenceOwner, Reason, RolloutStatus};
 use crate::store::Holder;
 use crate::types::{Digest, Finding, MeshName, NodeName, ServiceName, Token};
 
+/// The maintenance of a service.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct MaintenanceView {
+    /// The time at which it began.
+    #[schemars(with = "String")]
+    pub since: jiff::Timestamp,
+    /// Whether pushes keep the service's version.
+    pub frozen: bool,
+}
+
 /// The status of a mesh according to its store and, with `--probe`, its machines.
 #[derive(Debug, serde::Serialize, schemars::JsonSchema)]
 pub(crate) struct StatusView {
@@ -42,6 +52,9 @@ pub(crate) struct StatusView {
     /// Unfinished rollouts and the rollbacks in force, by service.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub rollouts: BTreeMap<ServiceName, RolloutStatus>,
+    /// The services in maintenance.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub maintenance: BTreeMap<ServiceName, MaintenanceView>,
     #[serde(flatten)]
     pub overview: crate::ops::status::overview::Overview,
     /// Differences between the store's recipients and the declared ones.

@@ -6,6 +6,7 @@ use super::Composer;
 use crate::compose::files::{Files, seconds};
 use crate::compose::rules::predecessors::heirs_after_move;
 use crate::compose::rules::services::Outline;
+use crate::compose::web::maintenance::{self, depends_on_maintenance};
 use crate::compose::{ComposeError, World};
 use crate::mesh::Limits;
 use crate::state::manifest::{FileEntry, Grants, ServiceManifest};
@@ -13,7 +14,7 @@ use crate::state::steps::UNITS_FILE;
 use crate::types::{AbsolutePath, NodeName, ServiceName};
 
 impl Composer {
-    /// Copies a service from the last acknowledged release, updating only its grant list.
+    /// Copies a service from the last acknowledged release, updating only its grant list, or a route's maintenance.
     pub(in crate::compose) fn kept(
         &self,
         world: &World<'_>,
@@ -35,7 +36,17 @@ impl Composer {
         };
         let list = held.grant_file(name);
         let others = held.files.iter().filter(|file| Some(*file) != list);
-        others.for_each(|file| files.keep(file.clone()));
+        if let Some(backend) = maintenance::service_of_kept_route(world, node, (name, held)) {
+            let is_replaced = |file: &FileEntry| {
+                let name = file.path.as_str().rsplit('/').next();
+                name.is_some_and(depends_on_maintenance)
+            };
+            let others = others.filter(|file| !is_replaced(file));
+            others.for_each(|file| files.keep(file.clone()));
+            maintenance::add_files(world, &backend, files)?;
+        } else {
+            others.for_each(|file| files.keep(file.clone()));
+        }
         let service = world.mesh.services.get(name);
         let stays = service.is_some_and(|service| {
             service.provides.is_some() && service.nodes.iter().any(|other| other == node)

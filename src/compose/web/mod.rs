@@ -5,6 +5,7 @@
 
 mod credentials;
 mod home_page;
+pub(super) mod maintenance;
 mod route;
 
 pub(crate) use self::home_page::home_page_script;

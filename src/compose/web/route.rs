@@ -20,7 +20,8 @@ use crate::types::{Digest, MeshName, NodeName};
 const SERVER_OPTIONS: &str = "check inter 2s fastinter 500ms downinter 500ms rise 1 fall 2";
 const IS_ALLOWED: &str = "{ var(txn.is_allowed) -m found }";
 
-/// The files without secrets, for the balancer `node`. `check` is the declared one, if it tests the web process.
+/// The files without secrets that do not depend on maintenance, for the balancer `node`.
+/// `check` is the declared one, if it tests the web process.
 pub(in crate::compose) fn route_files(
     world: &World<'_>,
     node: &Node,
@@ -78,8 +79,6 @@ pub(in crate::compose) fn route_files(
     }
     let steps = [
         (Step::Test.name(), "test"),
-        (Step::Apply.name(), "add"),
-        (Step::Check.name(), "check"),
         (Step::Remove.name(), "remove"),
         (CERTIFICATE.name, "certificate"),
     ];

@@ -6,8 +6,6 @@ use crate::mesh::diagnostics::span::Problem;
 use crate::types::nearest;
 use crate::types::text::short_list;
 
-const MAINTENANCE_LINE: &str = r#"http-request return status 503 content-type text/plain string "Back soon" hdr retry-after 600"#;
-
 pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
     let service = &draft.service;
     let (span, processes) = (span_of(draft, "stopped"), &service.application.run);
@@ -28,7 +26,7 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
         } else if let Some(key) = service.serving_key(name) {
             let hint = match key {
                 "web" => {
-                    format!("to turn visitors away, add '{MAINTENANCE_LINE}' to `web.haproxy`")
+                    format!("`grid maintenance {} on` turns visitors away", service.name)
                 }
                 _ => format!("remove \"{name}\" from `stopped`"),
             };

@@ -22,7 +22,7 @@ use crate::ops::store::{Writing, record_checkout};
 use crate::ops::swim_keys;
 use crate::ops::unfetched::Unfetched;
 use crate::push::rejected_hosts::RejectedHosts;
-use crate::push::{Event, Hooks, Named, Ports, PushResult, push_with_hooks};
+use crate::push::{Event, Hooks, Named, Ports, PushResult, Scope, push_with_hooks};
 use crate::state::sent::Fleet;
 use crate::store::{Entry, State, Store, SystemRandom};
 use crate::types::{Finding, FindingKind, NodeName};
@@ -57,7 +57,7 @@ pub(crate) fn run_push<F: Frontend>(
     let options = request.resolve_options(&loaded.mesh, fleet, sender)?;
     let mut couriers = frontend
         .couriers(request.courier_settings(directory, gate.clone()), loaded)
-        .fully_verifying(fully_verified(&options.named, fleet));
+        .fully_verifying(fully_verified(&options.named, &request.deploy.scope, fleet));
     let files = frontend.sources(directory, loaded, &writing.sealed_for);
     if request.names_all() {
         files.bypass_digest_cache();
@@ -229,8 +229,11 @@ pub(super) fn warnings(
 }
 
 /// The machines on which a push also verifies the files of unchanged services: those named, and those whose last
-/// verification failed.
-fn fully_verified(named: &Named, fleet: &Fleet) -> BTreeSet<NodeName> {
+/// verification failed. `grid maintenance` concerns no other service's files.
+fn fully_verified(named: &Named, scope: &Scope, fleet: &Fleet) -> BTreeSet<NodeName> {
+    if scope.maintained_route().is_some() {
+        return BTreeSet::new();
+    }
     let failed = fleet.iter().filter(|(_, machine)| !machine.unwell.is_no());
     let mut nodes: BTreeSet<NodeName> = failed.map(|(node, _)| node.clone()).collect();
     if let Named::Nodes(named) = named {

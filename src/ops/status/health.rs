@@ -71,7 +71,7 @@ pub(crate) fn probe(
     let (mut findings, mut failures) = (report.findings, report.failures);
     let is_healthy =
         |node: &NodeName, name: &ServiceName| !failures.contains_key(&(node.clone(), name.clone()));
-    for visit in visits(mesh, &test, is_healthy) {
+    for visit in visits(&world, &test, is_healthy) {
         // The balancer may not be among the probed machines.
         let Some(server) = visit.servers.first() else {
             continue;

@@ -208,6 +208,7 @@ pub(crate) fn evaluate(
     findings.extend(balancers.iter().map(|text| FindingKind::Route.note(text)));
     findings.extend(crate::push::addresses::notes(&world));
     findings.extend(crate::push::job_waits(&world));
+    findings.extend(crate::push::maintenance_findings(&world));
     for process in crate::push::StoppedProcess::all(&world) {
         findings.extend(process.note());
         findings.extend(process.problems(|_| false));

@@ -10,12 +10,14 @@ pub use self::difference::Difference;
 pub use self::grants::Account;
 pub(in crate::push) use self::grants::accounts;
 use self::site::site_changes;
+use crate::compose::depends_on_maintenance;
 use crate::compose::parts::{FilesByPath, Parts};
 use crate::compose::rules::serving::MARKER_PREFIX;
 use crate::compose::tunnel::is_peer_marker;
 use crate::mesh::SITE_SERVICE;
 use crate::state::images;
 use crate::state::manifest::{Grants, Manifest, ServiceManifest};
+use crate::state::steps::MAINTENANCE_PAGE;
 use crate::state::version::Version;
 use crate::types::{ReleasePath, ServiceName};
 
@@ -139,6 +141,8 @@ fn compare(
     if has_other_image {
         steps.retain(|step| step != images::CONTROL_FILE);
     }
+    let has_other_maintenance = steps.iter().any(|step| step == MAINTENANCE_PAGE);
+    steps.retain(|step| !has_other_maintenance || !depends_on_maintenance(step));
     let has_other_peers = steps.iter().any(|step| is_peer_marker(name.as_str(), step));
     if !steps.is_empty() && !has_other_peers {
         found.push(Difference::Commands {
@@ -153,6 +157,7 @@ fn compare(
         ("image", has_other_image),
         ("version", !marker.is_empty() && !is_reported),
         ("serving machines", has_other_servers),
+        ("maintenance", has_other_maintenance),
         ("peers", has_other_peers),
         ("wait", old.unwaited != new.unwaited && !is_reported),
         ("host", old.endpoint != new.endpoint && !is_reported),

@@ -6,6 +6,7 @@ mod moves;
 mod planning;
 pub(crate) mod retained;
 mod steps;
+mod windows;
 
 use std::collections::BTreeSet;
 

@@ -223,7 +223,7 @@ impl Planner<'_> {
             (!self.has_failed(node) || self.is_delivered_neighbour(node, name))
                 && !self.is_in_doubt(node, name)
         };
-        let visits = visits(self.mesh, &self.health_test(&subjects), is_healthy);
+        let visits = visits(self.world(), &self.health_test(&subjects), is_healthy);
         (!visits.is_empty()).then_some(VisitWebServices(visits))
     }
 
@@ -239,6 +239,9 @@ impl Planner<'_> {
             return None;
         }
         let mut subjects = self.final_subjects();
+        if let Some(route) = self.inputs.deploy.scope.maintained_route() {
+            subjects.retain(|(_, name)| name == route);
+        }
         subjects.retain(|(node, name)| {
             !self.has_failed(node) || self.is_delivered_neighbour(node, name)
         });

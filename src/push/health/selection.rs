@@ -134,14 +134,19 @@ pub(crate) fn health_test(
 }
 
 /// The visit of each web service in `test` that has a healthy server and balancer. Any other has a finding already.
+/// A service in maintenance has no part in the answer.
 pub(crate) fn visits(
-    mesh: &Mesh,
+    world: &World<'_>,
     test: &HealthTest,
     is_healthy: impl Fn(&NodeName, &ServiceName) -> bool,
 ) -> Vec<Visit> {
+    let mesh = world.mesh;
     let visit = |backend: &BackendTest| {
         let (name, via) = (&backend.service, &backend.drain.via);
-        let route = mesh.route(via).cloned()?;
+        let route = mesh
+            .route(via)
+            .filter(|_| world.maintenance(name).is_none());
+        let route = route.cloned()?;
         let balancer = backend.balancers.iter().find(|balancer| {
             let node = &balancer.node.name;
             is_healthy(node, via) && !test.retained.contains(&(node.clone(), via.clone()))

@@ -78,7 +78,11 @@ impl Planner<'_> {
         let is_known = self.declared_image(name).is_some();
         match self.mesh.image_source(name) {
             None => false,
-            Some(ImageSource::Name(_)) => !is_known || !self.inputs.deploy.keeps_image_names,
+            Some(ImageSource::Name(_)) => {
+                !is_known
+                    || !(self.inputs.deploy.keeps_image_names
+                        || self.world().is_version_frozen(name))
+            }
             Some(_) => !is_known && !self.is_rolled_back(name),
         }
     }

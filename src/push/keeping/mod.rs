@@ -9,6 +9,7 @@ mod declared_faults;
 mod deployed_mesh;
 mod document_root;
 mod first_loads;
+mod frozen_versions;
 mod open_paths;
 mod open_ports;
 pub(crate) mod refusals;
@@ -43,6 +44,8 @@ pub(crate) enum Scope {
     KeepVersions { rolled_back: BTreeSet<ServiceName> },
     /// None. The service restarts on the named machines, in their acknowledged releases.
     Restart(ServiceName),
+    /// Likewise for this route, which also follows the state of maintenance. No other service is tested or repaired.
+    Maintenance(ServiceName),
 }
 
 impl Scope {
@@ -58,9 +61,14 @@ impl Scope {
 
     pub fn restarted(&self) -> Option<&ServiceName> {
         match self {
-            Self::Restart(name) => Some(name),
+            Self::Restart(name) | Self::Maintenance(name) => Some(name),
             Self::Everything | Self::KeepVersions { .. } => None,
         }
+    }
+
+    pub fn maintained_route(&self) -> Option<&ServiceName> {
+        self.restarted()
+            .filter(|_| matches!(self, Self::Maintenance(_)))
     }
 
     pub fn rolls_back(&self, name: &ServiceName) -> bool {
@@ -127,10 +135,11 @@ impl<'a> Keeping<'a> {
         state: &mut StoredState<'_>,
     ) -> Result<Self, StoreError> {
         let composer = Composer::new(mesh, Arc::clone(sources));
+        let frozen = frozen_versions::refusals(&composer, mesh, deploy, state)?;
         let mut keeping = Self {
             scope: deploy.scope.clone(),
             recovers: deploy.recovers,
-            refusals: refusals::find(&composer, &state.world(mesh), deploy),
+            refusals: refusals::find(&composer, &state.world(mesh), deploy, frozen),
             ..Self::nothing(mesh)
         };
         let mut effects = keeping.refusals.iter().map(|refusal| refusal.effect);

@@ -70,13 +70,20 @@ impl Refusal {
     }
 }
 
-pub(super) fn find(composer: &Composer, world: &World<'_>, deploy: &DeployOptions) -> Vec<Refusal> {
+/// `frozen` are the refusals that need the versions in the store, which no rule can read.
+pub(super) fn find(
+    composer: &Composer,
+    world: &World<'_>,
+    deploy: &DeployOptions,
+    frozen: Vec<Refusal>,
+) -> Vec<Refusal> {
     if deploy.scope.restarted().is_some() {
         return Vec::new();
     }
     let mut refusals: Vec<_> = RULES
         .iter()
         .flat_map(|rule| rule(composer, world, deploy))
+        .chain(frozen)
         .collect();
     refusals.retain(|refusal| {
         let Some(service) = world.mesh.services.get(&refusal.service) else {

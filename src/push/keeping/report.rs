@@ -85,6 +85,10 @@ impl Keeping<'_> {
             report.behind.retain(|node, _| options.names(node));
             report.rolled_back.retain(|node| options.names(node));
         }
+        // The other machines are not compared with the checkout, which would take most of the command's time.
+        if self.scope.maintained_route().is_some() {
+            report.current = 0;
+        }
     }
 
     fn declared_site(&self) -> Option<crate::types::ServiceName> {
@@ -119,7 +123,7 @@ impl Keeping<'_> {
         state: &State,
         report: &Report,
     ) -> BTreeSet<NodeName> {
-        if self.scope.is_everything() {
+        if self.scope.is_everything() || self.scope.maintained_route().is_some() {
             return BTreeSet::new();
         }
         let composer = Composer::new(self.declared, Arc::clone(sources));

@@ -76,7 +76,7 @@ impl<'a> Selection<'a> {
                 self.refused(&keeping.refusals)
             }
             Scope::KeepVersions { rolled_back } => &self.all() - &self.released(rolled_back),
-            Scope::Restart(_) => self.all(),
+            Scope::Restart(_) | Scope::Maintenance(_) => self.all(),
         };
         for refusal in &keeping.refusals {
             if refusal.effect == Effect::Freezes {

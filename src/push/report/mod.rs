@@ -9,6 +9,7 @@ pub(crate) mod problems;
 pub(super) mod restart_reasons;
 pub(super) mod rollouts;
 pub(super) mod stopped;
+pub(super) mod windows;
 
 use std::collections::{BTreeMap, BTreeSet};
 

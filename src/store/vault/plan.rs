@@ -240,7 +240,16 @@ impl<'v, 'r> Plan<'v, 'r> {
                 &record::encode(&record::ImagesRecord { format, images }),
             );
         }
-
+        match update.maintenance.clone() {
+            Some(windows) if windows.is_empty() => {
+                self.changed.insert(name::MAINTENANCE.to_owned(), None);
+            }
+            Some(windows) => self.put(
+                name::MAINTENANCE.to_owned(),
+                &record::encode(&record::MaintenanceRecord::of(windows)),
+            ),
+            None => {}
+        }
         match update.drains.clone() {
             Some(drains) if drains.is_empty() => {
                 self.changed.insert(name::DRAINS.to_owned(), None);

@@ -10,7 +10,8 @@ use crate::cli::context::{Context, Reading};
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases;
 use crate::cli::view::{
-    AccessView, AuthorityView, FencedView, LastPushView, MachineView, StatusView, WaitingView,
+    AccessView, AuthorityView, FencedView, LastPushView, MachineView, MaintenanceView, StatusView,
+    WaitingView,
 };
 use crate::ops::status::MachineState;
 use crate::push::problems::data_problems;
@@ -44,6 +45,11 @@ pub(super) fn print(
     };
     let mesh = &reading.loaded.mesh;
     let has_isolated_site = sites.values().any(|site| site.crosses == Some(false));
+    let windows = reading.state.deployments.maintenance.iter();
+    let maintenance = windows.map(|(name, window)| {
+        let (since, frozen) = (window.since, window.is_frozen);
+        (name.clone(), MaintenanceView { since, frozen })
+    });
     let view = StatusView {
         mesh: mesh.name.clone(),
         push: reading.state.push,
@@ -85,6 +91,7 @@ pub(super) fn print(
             .collect(),
         running: report.running,
         rollouts: report.rollouts,
+        maintenance: maintenance.collect(),
         overview: report.overview,
         last_backups: report.last_backups,
         clear_pairs: report.clear_pairs,

@@ -5,7 +5,7 @@ use zeroize::Zeroizing;
 use super::Renderer;
 use crate::compose::ComposeError;
 use crate::compose::files::Files;
-use crate::compose::web::route_files;
+use crate::compose::web::{maintenance, route_files};
 use crate::mesh::web::{ACME_ACCOUNT, Route, Tls};
 
 impl Renderer<'_> {
@@ -28,6 +28,7 @@ impl Renderer<'_> {
         for (name, text) in route_files(self.world, self.node, route, check, serving) {
             files.command(&name, &text)?;
         }
+        maintenance::add_files(self.world, &route.service, files)?;
         let (name, secret) = match &route.tls {
             Tls::Acme { .. } => {
                 let account = self.world.provisions.secrets.get(ACME_ACCOUNT);
