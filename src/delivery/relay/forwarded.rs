@@ -83,13 +83,20 @@ fn run_logins(forwarder: Forwarder<'_>, logins: &[Login]) -> BTreeMap<usize, Log
         if is_stopped.load(Ordering::Relaxed) {
             return None;
         }
-        let stream = None;
-        let result = redacted_login(login, &mut Forwarded { forwarder, stream });
+        let mut transport = Forwarded {
+            forwarder,
+            stream: None,
+            is_broken: false,
+        };
+        let result = redacted_login(login, &mut transport);
+        let stop = || {
+            is_stopped.store(true, Ordering::Relaxed);
+            None
+        };
         match result.as_ref().map_err(|error| error.kind) {
-            Err(LoginErrorKind::Protocol | LoginErrorKind::Busy) => {
-                is_stopped.store(true, Ordering::Relaxed);
-                None
-            }
+            Err(LoginErrorKind::Protocol | LoginErrorKind::Busy) => stop(),
+            // During a TLS handshake, the end of our patience would read as the server's fault.
+            Err(_) if transport.is_broken => stop(),
             // A rule may give the SSH user another route, and so another address.
             Err(LoginErrorKind::Untested | LoginErrorKind::Address) => None,
             _ => Some((index, result)),
@@ -102,6 +109,8 @@ fn run_logins(forwarder: Forwarder<'_>, logins: &[Login]) -> BTreeMap<usize, Log
 struct Forwarded<'a> {
     forwarder: Forwarder<'a>,
     stream: Option<ForwardedStream<'a>>,
+    /// Whether a connection has timed out, or the SSH session has failed.
+    is_broken: bool,
 }
 
 impl<'a> Forwarded<'a> {
@@ -126,13 +135,15 @@ impl Transport for Forwarded<'_> {
 
 impl Read for Forwarded<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.stream()?.read(buffer)
+        let result = self.stream()?.read(buffer);
+        result.inspect_err(|_| self.is_broken = true)
     }
 }
 
 impl Write for Forwarded<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.stream()?.write(bytes)
+        let result = self.stream()?.write(bytes);
+        result.inspect_err(|_| self.is_broken = true)
     }
 
     fn flush(&mut self) -> io::Result<()> {

@@ -97,6 +97,7 @@ impl DataSteps<'_, '_> {
 
     /// Finishes or undoes the transfer that an earlier command left.
     pub fn resume_transfer(&mut self) -> Result<Failures, StoreError> {
+        self.progress.data.observations = Default::default();
         if let Err(error) = self.act(|control, ledger| control.settle(ledger))? {
             self.report_failure(&error, self.transfer_places(self.name).next());
         }

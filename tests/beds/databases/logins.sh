@@ -187,6 +187,19 @@ ca_files() {
     migrated "migrate = $query" tested "env.UID = '7'"$'\n'"test = $query" >>"$MESH/mesh.toml"
   grid 0 push --behind
 }
+# The delay outlasts a forwarded connection, but not a relayed one.
+slow_handshake() {
+  local proxy
+  echo 0 >"$B/delay"
+  busybox nc -ll -p $((PORT + 2)) -e sh -c "sleep \$(cat $B/delay); exec busybox nc 127.0.0.1 $((PORT + 1))" &
+  proxy=$!
+  edit "s/port = $((PORT + 1)),/port = $((PORT + 2)),/"
+  grid 0 push --behind
+  echo 6 >"$B/delay"
+  probe 0
+  silent untested
+  kill "$proxy"
+}
 certificates_of_server() {
   certificates
   local tls
@@ -211,6 +224,7 @@ certificates_of_server() {
   MANAGED=1 returns 1 get shop first
   expect bed.shop.2 entry shop username
   [ "$KIND" != postgresql ] || ca_files
+  [ "$KIND" != redis ] || slow_handshake
   push
   seen "the consumer kept its old account until the server's certificate was valid"
 }
