@@ -146,7 +146,7 @@ pub(super) fn conclude(
         inputs.note(problem.data_finding());
     }
     problems.retain(|problem| {
-        is_answerable(problem, &report) && inputs.keeping.answers_for(problem, &report)
+        is_answerable(problem, &report) && inputs.keeping.answers_for(problem, &report, &world)
     });
     for node in progress.handover.required_balancers() {
         if report.on_hold.contains_key(node) {

@@ -114,6 +114,29 @@ fn a_recovery_during_the_wait_restores_the_deployed_version_and_its_files() {
 }
 
 #[test]
+fn a_recovery_during_the_wait_starts_the_service_beside_a_surviving_machine() {
+    for policy in ["", "rollout = { waves = [1] }"] {
+        let bench = deployed("['uploads/']");
+        bench.edit("node = \"m\"", &format!("nodes = ['m', 'n']\n{policy}"));
+        bench.edit(
+            "[nodes.m]",
+            "[nodes.n]\ncourier = 'local'\nroot = 'n'\n[nodes.m]",
+        );
+        bench.grid(&["push", "--all"]).exits(0);
+        bench.file(&of_app("uploads/photo"), "mine");
+        bench.edit("['uploads/']", "['media/']");
+        bench.edit("'v2'", "'v3'");
+        bench.grid(&["push", "--all"]).exits(4);
+        bench.grid(&["backup", "--all", "backups"]).exits(0);
+        std::fs::remove_dir_all(bench.path("m")).unwrap();
+        bench
+            .grid(&["restore", "--all", "backups", "--yes"])
+            .exits(0);
+        assert_runs(&bench, "v2");
+    }
+}
+
+#[test]
 fn a_recovery_names_the_path_that_an_unpushed_edit_drops() {
     let bench = deployed("['uploads/']");
     bench.file(&of_app("uploads/photo"), "mine");
@@ -142,11 +165,16 @@ fn a_rollback_that_is_the_first_to_meet_the_edit_keeps_the_files() {
 
 #[test]
 fn a_kept_version_keeps_a_path_that_is_still_empty() {
-    for command in [["push", "--keep-versions"], ["rollback", "app"]] {
+    for (command, version, code) in [
+        (["push", "--keep-versions"], "'v3'", 0),
+        (["rollback", "app"], "'v3'", 0),
+        (["push", "--all"], "'${REFUSED}'", 4),
+    ] {
         let bench = deployed("['uploads/']");
         bench.edit("['uploads/']", "['media/']");
         bench.edit("'v2'", "'v3'");
-        bench.grid(&command).exits(0);
+        bench.edit("KEY =", &format!("VERSION = {version}, KEY ="));
+        bench.grid(&command).exits(code);
         bench.file(&of_app("uploads/photo"), "mine");
         assert_eq!(bench.read("m/data/app/uploads/photo"), "mine");
     }

@@ -1,8 +1,8 @@
 //! Words the wait of an edit: the data, and the way to keep it.
 
 use super::Suspect;
-use super::paths::DeployedPaths;
-use super::withholding::with_deployed_paths;
+use super::detection::deployed_name;
+use super::paths::{DeployedPaths, merged};
 use crate::mesh::{Mesh, Service};
 use crate::state::edits::Edit;
 use crate::state::sent::Fleet;
@@ -67,8 +67,10 @@ pub(crate) fn condition(suspect: &Suspect) -> String {
     format!("the change of {name} will wait if {condition}; a push inspects that")
 }
 
+/// The declared paths together with the deployed ones.
 fn persist_line(service: &Service, fleet: &Fleet, paths: &DeployedPaths) -> String {
-    let all = with_deployed_paths(service, fleet, paths);
+    let deployed = deployed_name(fleet, service).map(|holder| paths.all_of(holder));
+    let all = merged(deployed.iter().flatten().chain(&service.persist));
     let start = if service.application.image.is_some() {
         "/"
     } else {

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use super::detection::{deployed_name, find, instances};
 use super::paths::{DeployedPaths, merged, parse_path};
 use crate::kinds::ExecOptions;
-use crate::mesh::persist::PersistentPath;
 use crate::mesh::{Consumption, Mesh, Provides, Service};
 use crate::state::edits::{Database, Edit, EditRecord};
 use crate::state::sent::Fleet;
@@ -49,7 +48,14 @@ pub(crate) fn withhold<'a>(
 
 /// Puts back the paths whose removal waits. After the loss of a machine, only `records` still have them.
 pub(crate) fn add_waiting_paths(mesh: &mut Mesh, records: &[EditRecord]) {
-    for record in records.iter().filter(|record| record.waits()) {
+    add_dropped_paths(mesh, records.iter().filter(|record| record.waits()));
+}
+
+pub(crate) fn add_dropped_paths<'a>(
+    mesh: &mut Mesh,
+    records: impl Iterator<Item = &'a EditRecord>,
+) {
+    for record in records {
         if let Edit::Path { path, .. } = &record.edit
             && let Some(service) = mesh.services.get_mut(&record.service)
         {
@@ -57,16 +63,6 @@ pub(crate) fn add_waiting_paths(mesh: &mut Mesh, records: &[EditRecord]) {
             service.persist = merged(service.persist.iter().chain(&path));
         }
     }
-}
-
-/// The declared paths of `service` together with the deployed ones.
-pub(crate) fn with_deployed_paths(
-    service: &Service,
-    fleet: &Fleet,
-    paths: &DeployedPaths,
-) -> Vec<PersistentPath> {
-    let deployed = deployed_name(fleet, service).map(|holder| paths.all_of(holder));
-    merged(deployed.iter().flatten().chain(&service.persist))
 }
 
 /// `declared` with the deployed SQL provider of each service that has another one now.

@@ -94,18 +94,6 @@ pub(in crate::push) fn review(
         let providers = removed.iter().map(|name| refusal(name, Effect::Freezes));
         reviewed.refusals = versions.chain(providers).collect();
     }
-    if !inputs.deploy.scope.is_everything() {
-        // A stored version may yet write to a path that is empty now.
-        for record in verdicts
-            .iter()
-            .filter(|one| matches!(one.edit, Edit::Path { .. }))
-        {
-            let mesh = reviewed.mesh.get_or_insert_with(|| declared.clone());
-            if let Some(service) = mesh.services.get_mut(&record.service) {
-                service.persist = edits::with_deployed_paths(service, &state.fleet, &paths);
-            }
-        }
-    }
     state.edit_data(|records| records.edits = verdicts);
     let mesh = reviewed.mesh.as_ref().unwrap_or(declared);
     if let Some((mesh, refusals)) =

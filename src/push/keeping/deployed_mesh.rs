@@ -1,12 +1,15 @@
 //! Derives the declaration in which each kept service has its deployed machines, providers and application.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::refusals::Refusal;
 use super::{Keeping, KeptService};
 use crate::compose::replacements::domains::route_of;
+use crate::data::edits::add_dropped_paths;
 use crate::mesh::{Mesh, Service};
 use crate::state::manifest::ServiceManifest;
+use crate::state::version::Version;
 use crate::store::State;
 use crate::types::{FindingKind, NodeName, ServiceName};
 
@@ -22,23 +25,26 @@ pub(super) fn of(keeping: &Keeping<'_>, state: &State) -> Mesh {
         let Some(service) = mesh.services.get_mut(name) else {
             continue;
         };
-        if instances(name).is_empty() && is_recovered(keeping, name, kept) {
-            service.image_source = None;
-            continue;
-        }
         let (deployed, is_rollback) = (
             placement(service, instances(name), state),
             keeping.scope.rolls_back(name),
         );
+        // The first push of a recovery has forgotten the lost releases.
+        let is_recovered = is_recovered(keeping, name, kept) && deployed.is_subset(&service.nodes);
         // A rollback also starts its service where the withdrawn version has failed to.
-        if !is_rollback || service.nodes.is_subset(&deployed) {
+        if !(is_rollback || is_recovered) || service.nodes.is_subset(&deployed) {
             place(service, deployed, instances(name));
         }
         if !is_rollback {
             service.image_source = None;
         }
-        restore(service, kept, instances(name));
+        let started = kept.pinned.as_ref().filter(|_| is_recovered);
+        let needed = kept.returns_to.as_ref().or(started);
+        restore(service, kept, needed.map(Arc::as_ref), instances(name));
     }
+    // A kept version may yet write to a path that is empty now.
+    let edits = state.deployments.data.edits.iter();
+    add_dropped_paths(&mut mesh, edits.filter(|one| keeping.keeps(&one.service)));
     for name in keeping.services.keys() {
         find_local_balancer(&mut mesh, name, &all);
     }
@@ -133,8 +139,14 @@ fn place(service: &mut Service, nodes: BTreeSet<NodeName>, instances: &Instances
     service.nodes = nodes;
 }
 
-fn restore(service: &mut Service, kept: &KeptService, instances: &Instances<'_>) {
-    let needed = kept.returns_to.as_ref().map(|version| &version.definition);
+/// `needed` is a version that the push may start.
+fn restore(
+    service: &mut Service,
+    kept: &KeptService,
+    needed: Option<&Version>,
+    instances: &Instances<'_>,
+) {
+    let needed = needed.map(|version| &version.definition);
     service.consumes.retain(|provider, _| {
         let mut bindings = instances.iter().map(|(_, held)| &held.bindings);
         bindings.any(|bindings| bindings.contains_key(provider))

@@ -14,9 +14,10 @@ use crate::push::PushOptions;
 use crate::push::report::Report;
 use crate::push::report::problems::{OpenProblem, ProblemKind};
 use crate::push::survey::survey;
+use crate::state::edits::Edit;
 use crate::store::State;
 use crate::types::text::short_list;
-use crate::types::{Finding, FindingKind, NodeName, Severity};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
 
 impl Keeping<'_> {
     /// The refusals, and the frozen services that need another account.
@@ -91,17 +92,17 @@ impl Keeping<'_> {
         }
     }
 
-    fn declared_site(&self) -> Option<crate::types::ServiceName> {
+    fn declared_site(&self) -> Option<ServiceName> {
         self.deployed.as_ref()?.site_service().map(|(_, name)| name)
     }
 
     /// Whether `problem` concerns a change that the push was to deliver.
-    pub fn answers_for(&self, problem: &OpenProblem, report: &Report) -> bool {
+    pub fn answers_for(&self, problem: &OpenProblem, report: &Report, world: &World<'_>) -> bool {
         if self.scope.is_everything() {
             // A recovery is complete once the service runs without the edit.
-            let is_withheld =
-                problem.state == Some(DataState::Withheld) && problem.data_node.is_some();
-            return !(self.recovers && is_withheld);
+            let is_withheld = self.recovers && problem.state == Some(DataState::Withheld);
+            let mut waiting = problem.service.iter().filter(|_| is_withheld);
+            return !waiting.any(|name| self.runs_everywhere(name, world));
         }
         match (problem.kind, &problem.service) {
             (ProblemKind::Halted | ProblemKind::Unfinished, Some(name)) => {
@@ -114,6 +115,17 @@ impl Keeping<'_> {
             }
             _ => true,
         }
+    }
+
+    /// A machine that waits for the files of another is missing from the declaration, and may be a lost one.
+    fn runs_everywhere(&self, name: &ServiceName, world: &World<'_>) -> bool {
+        let mut records = world.deployments.data.edits.iter();
+        let services = self.declared.services.get(name).into_iter();
+        let mut nodes = services.flat_map(|service| &service.nodes);
+        nodes.all(|node| world.machine(node).holds(name).is_some())
+            && !records.any(|one| {
+                one.service == *name && one.waits() && matches!(one.edit, Edit::Machine { .. })
+            })
     }
 
     /// The machines that a plain push would change, apart from those that the report names already.

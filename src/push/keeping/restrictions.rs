@@ -164,25 +164,26 @@ impl Machine<'_> {
             let is_retained = world.handovers().has_extra_route(name, node);
             return Ok((!is_retained).then_some(Restriction::Frozen));
         }
+        let deployment = world.deployments.services.get(name);
         match machine.holds_composed(name) {
             Some(held) => self.of_running(service, kept, held),
             None if machine.holds(name).is_some() => Err("another store deployed it".to_owned()),
             // The machine was reinstalled.
             None if kept.holders.contains(node) && kept.returns_to.is_some() => Ok(None),
+            // Rule 6 gives the pinned version its marker, without which its rollout counts as unfinished.
+            None if self.keeping.recovers
+                && deployment.is_some_and(|one| one.stable == Some(one.target)) =>
+            {
+                Ok(None)
+            }
             None => {
                 let mut stored = kept.candidates.iter().rev();
-                let stable = world.deployments.services.get(name).map(|one| one.stable);
-                // The first push of a recovery has forgotten the lost releases.
-                let is_lost = self.keeping.recovers && !kept.holders.contains(node);
-                let last = if is_lost {
-                    kept.candidates.last()
-                } else {
-                    kept.pinned.as_ref()
-                };
-                let id = stable.unwrap_or(last.map(|version| version.id));
+                let stable = deployment.map(|one| one.stable);
+                let id = stable.unwrap_or(kept.pinned.as_ref().map(|version| version.id));
                 let version = stored.find(|version| Some(version.id) == id);
+                // The first push of a recovery has forgotten the lost releases.
                 let version = version
-                    .filter(|_| is_lost || kept.holders.contains(node))
+                    .filter(|_| self.keeping.recovers || kept.holders.contains(node))
                     .cloned();
                 Ok(Some(
                     version.map_or(Restriction::Frozen, Restriction::HeldVersion),

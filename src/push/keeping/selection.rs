@@ -96,6 +96,12 @@ impl<'a> Selection<'a> {
                     .cloned();
             } else if keeping.scope.restarted().is_some() {
                 kept.returns_to = None;
+            } else if keeping.recovers
+                && kept.holders.is_empty()
+                && !self.state.deployments.services.contains_key(&name)
+            {
+                // No machine is left to tell the version that ran.
+                kept.pinned = kept.candidates.last().cloned().or(kept.pinned);
             }
             keeping.services.insert(name, kept);
         }
