@@ -149,9 +149,11 @@ def time_refusal(program: str, header: str, tables: int) -> float:
         keys = "".join(f"key{number} = 1\n" for number in range(UNKNOWN_KEYS // tables))
         mesh.declare(0, "".join(header.format(number) + keys for number in range(tables)))
         started = time.monotonic()
-        with contextlib.suppress(subprocess.CalledProcessError):
+        try:
             mesh.grid("plan")
-        return time.monotonic() - started
+        except subprocess.CalledProcessError:
+            return time.monotonic() - started
+        raise SystemExit("grid accepted unknown keys")
 
 
 def main() -> None:

@@ -52,9 +52,12 @@ fn push_as_planned(bench: &Bench, target: &str) -> Vec<String> {
 fn two_rollouts_on_other_machines_and_of_other_lengths() {
     let app = service("app", "['m0', 'm1', 'm2', 'm3']", "[1]");
     let bench = declared(&(app + &service("worker", "['m4', 'm5', 'm6', 'm7', 'm8']", "[1]")));
+    push(&bench).exits(0);
+    bench.file("version-app", "2");
+    bench.file("version-worker", "2");
     assert_eq!(
-        push_as_planned(&bench, "--all"),
-        ["m0 m4", "m1 m5", "m2 m6", "m3 m7", "m8"]
+        push_as_planned(&bench, "--behind"),
+        ["m0 m4", "m5 m1", "m6 m2", "m7 m3", "m8"]
     );
 }
 
@@ -66,7 +69,7 @@ fn two_rollouts_that_reach_a_machine_in_different_rounds() {
     bench.file("version-worker", "2");
     assert_eq!(
         push_as_planned(&bench, "--behind")[..4],
-        ["m1", "m2 m3", "m3 m4 m5", "m4 m6 m7"]
+        ["m1", "m3 m2", "m4 m5 m3", "m6 m7 m4"]
     );
 }
 

@@ -3,7 +3,7 @@
 //! The batches equal those of a push, since every send of a dry run succeeds. A wave changes no other machine than its
 //! *followers*, such as the balancer that lists it, so only those are composed again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::early_builds::planning::WAVES_AHEAD;
 use super::upcoming::acknowledge;
@@ -26,30 +26,32 @@ use crate::types::{NodeName, ServiceName};
 const MIN_MIDDLE_WAVES: usize = 2;
 
 type Nodes = BTreeSet<NodeName>;
-/// By service: the open wave, and those that follow it.
-type Waves = BTreeMap<ServiceName, Vec<Nodes>>;
+type Services = BTreeSet<ServiceName>;
 
 impl Planner<'_> {
     /// A forecast without batches tells the push to plan the waves one by one.
     pub fn forecast_waves(&self) -> Option<Forecast> {
         let (services, followers) = self.only_rollouts()?;
-        let upcoming = |name: &ServiceName| {
+        let mut each = services.iter().map(|name| {
             if self.state.schedule().waves.contains_key(name) {
-                (name.clone(), self.upcoming_waves(name, usize::MAX))
+                self.upcoming_waves(name, usize::MAX)
             } else {
-                (name.clone(), self.upcoming_restarts(name))
+                self.upcoming_restarts(name)
             }
-        };
-        let waves = services.iter().map(upcoming).collect();
+        });
+        let waves = each.next()?;
+        // Otherwise the health test of one service divides the round of another.
+        let are_in_step = each.all(|other| other == waves);
+        let batches = are_in_step.then(|| self.middle_batches(&services, &waves, &followers));
         Some(Forecast {
-            batches: self.middle_batches(&waves, &followers).unwrap_or_default(),
-            schedule: self.opened(&waves, usize::MAX),
+            batches: batches.flatten().unwrap_or_default(),
+            schedule: self.opened(&services, &waves),
             services,
         })
     }
 
     /// The services whose next waves are all the work that a dry run has, and the other machines that are behind.
-    fn only_rollouts(&self) -> Option<(BTreeSet<ServiceName>, Nodes)> {
+    fn only_rollouts(&self) -> Option<(Services, Nodes)> {
         let (schedule, progress) = (self.state.schedule(), self.progress);
         if !self.inputs.remote.machines.is_dry_run() {
             return None;
@@ -83,11 +85,11 @@ impl Planner<'_> {
         is_only_work.then_some((services, followers))
     }
 
-    /// The schedule in which the first `count` waves of each service are open at once.
-    fn opened(&self, waves: &Waves, count: usize) -> Schedule {
+    /// The schedule in which all of the `waves` are open at once.
+    fn opened(&self, services: &Services, waves: &[Nodes]) -> Schedule {
         let mut schedule = self.state.schedule().clone();
-        for (name, waves) in waves {
-            let nodes = waves.iter().take(count).flatten().cloned();
+        for name in services {
+            let nodes = waves.iter().flatten().cloned();
             if schedule.waves.contains_key(name) {
                 schedule.open_wave(name, nodes);
             } else {
@@ -97,48 +99,47 @@ impl Planner<'_> {
         schedule
     }
 
-    fn middle_batches(&self, waves: &Waves, followers: &Nodes) -> Option<Vec<Batch>> {
-        let count = waves.values().map(Vec::len).min()?.checked_sub(1)?;
-        let rounds = rounds_of(waves).filter(|_| count >= MIN_MIDDLE_WAVES)?;
-        if !rounds.iter().all(|nodes| nodes.is_disjoint(followers)) {
+    fn middle_batches(
+        &self,
+        services: &Services,
+        waves: &[Nodes],
+        followers: &Nodes,
+    ) -> Option<Vec<Batch>> {
+        let (_, middle) = waves.split_last()?;
+        if middle.len() < MIN_MIDDLE_WAVES || !waves.iter().all(|wave| wave.is_disjoint(followers))
+        {
             return None;
         }
         let mut state = CachedState::new(State::clone(self.state), self.options);
-        state.set_schedule(self.opened(waves, usize::MAX), Survey::new());
+        state.set_schedule(self.opened(services, waves), Survey::new());
         let ahead = Planner::new(self.inputs, &state, self.progress);
-        let planned = ahead.wave_batches(waves, &rounds, count)?;
+        let planned = ahead.wave_batches(waves, middle)?;
         let mut batches = Vec::new();
         for wave in planned {
             if !followers.is_empty() {
                 let ahead = Planner::new(self.inputs, &state, self.progress);
-                let batch = ahead.follower_batch(followers, waves.keys().next()?, &wave)?;
+                let batch = ahead.follower_batch(followers, services.first()?, &wave)?;
                 acknowledge(state.edit(), &batch.sends);
                 batches.push(batch);
             }
             acknowledge(state.edit(), &wave.sends);
             batches.push(wave);
         }
-        self.affects_only(followers, &state, &self.opened(waves, count))
+        self.affects_only(followers, &state, &self.opened(services, middle))
             .then_some(batches)
     }
 
-    /// The batches of the first `count` of the `rounds`, all of which are open in this planner's schedule.
-    fn wave_batches(&self, waves: &Waves, rounds: &[Nodes], count: usize) -> Option<Vec<Batch>> {
-        let all = self.plain_batch(rounds.iter().take(count).flatten())?;
-        // The services that build early are those of a batch's first machine.
-        let builds = all
-            .sends
-            .iter()
-            .any(|send| !send.built_services().is_empty());
-        let are_in_step = waves.values().all(|waves| waves == rounds);
-        if all.sends.iter().any(|send| !send.tasks.reloads.is_empty()) || (builds && !are_in_step) {
+    /// The batches of the `middle` ones of the `waves`, all of which are open in this planner's schedule.
+    fn wave_batches(&self, waves: &[Nodes], middle: &[Nodes]) -> Option<Vec<Batch>> {
+        let all = self.plain_batch(middle.iter().flatten())?;
+        if all.sends.iter().any(|send| !send.tasks.reloads.is_empty()) {
             return None;
         }
         let (mut sends, mut batches) = (all.sends.into_iter(), Vec::new());
-        for (index, nodes) in rounds.iter().take(count).enumerate() {
+        for (index, nodes) in middle.iter().enumerate() {
             let sends: Vec<_> = sends.by_ref().take(nodes.len()).collect();
             let first_unbuilt = if index == 0 { 1 } else { index + WAVES_AHEAD };
-            let later = rounds.iter().take(index + 1 + WAVES_AHEAD);
+            let later = waves.iter().take(index + 1 + WAVES_AHEAD);
             let later = later.skip(first_unbuilt).flatten();
             let later = later.filter(|node| self.state.schedule().is_in_version_wave(node));
             batches.push(Batch {
@@ -232,22 +233,9 @@ impl Planner<'_> {
     }
 }
 
-/// The machines of each round. `None` if a machine would get sends in two.
-fn rounds_of(waves: &Waves) -> Option<Vec<Nodes>> {
-    let mut rounds = vec![Nodes::new(); waves.values().map(Vec::len).max()?];
-    for waves in waves.values() {
-        for (round, wave) in rounds.iter_mut().zip(waves) {
-            round.extend(wave.iter().cloned());
-        }
-    }
-    let mut seen = BTreeSet::new();
-    let is_once = rounds.iter().flatten().all(|node| seen.insert(node));
-    is_once.then_some(rounds)
-}
-
 /// The next waves of some services, each of which is a round.
 pub(in crate::push) struct Forecast {
-    services: BTreeSet<ServiceName>,
+    services: Services,
     /// Has all of the waves open.
     schedule: Schedule,
     batches: Vec<Batch>,
