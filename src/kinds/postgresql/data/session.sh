@@ -10,16 +10,14 @@ session_settings="SET statement_timeout = 0; SET search_path = pg_catalog, pg_te
 	SET standard_conforming_strings = on; SET quote_all_identifiers = off; SET jit = off;
 	SELECT count(set_config(name, '0', false)) FROM unnest('{idle_session_timeout,transaction_timeout}'::text[])
 	name WHERE current_setting(name, true) <> '0' \\gset"
-# Runs its input in database $1.
-session() {
-	{
-		printf '%s\n' "$session_settings"
-		cat
-	} | eval "$client" '-XqtAw -F " " -d "$1" -v ON_ERROR_STOP=1 -v SHOW_CONTEXT=never' \
+# Runs its input, which must start with $session_settings, in database $1.
+run_psql() {
+	eval "$client" '-XqtAw -F " " -d "$1" -v ON_ERROR_STOP=1 -v SHOW_CONTEXT=never' \
 		'-v mark="$mark" -v db="$db" -v stem="$stem" -v writer="$writer"' \
 		'-v old="$stem.old-$tag" -v new="$stem.$scratch-$tag" -v loader="$stem.own-$tag"'
 }
-sql_in() { printf '%s\n' "$2" | session "$1"; }
+session() { { printf '%s\n' "$session_settings" && cat; } | run_psql "$1"; }
+sql_in() { printf '%s\n' "$session_settings" "$2" | run_psql "$1"; }
 sql() { sql_in "${PGDATABASE:-postgres}" "$1"; }
 sql_in_new() { sql_in "$stem.$scratch-$tag" "$1"; }
 # Runs its input, which names each database with `print_selection`. Starting psql costs more than most statements.
