@@ -309,13 +309,13 @@ impl DataControl<'_> {
     }
 }
 
-/// Runs each action through its control, and returns its output and defects. The actions must only read.
+/// Runs each action through its control, and returns its output and defects. The actions must only read one machine.
 pub(super) fn ask_each(calls: &[(DataControl<'_>, Call<'_>)]) -> Vec<Result<(String, Defects)>> {
     let mut answers = Answers {
         current: Answer::new(),
         ended: Vec::new(),
     };
-    // A failed connection costs one action, as if each had its own.
+    // A failed script costs one action, as if each had its own.
     while let Some(rest @ [(first, _), ..]) = calls.get(answers.ended.len()..) {
         let requests: Vec<_> = rest
             .iter()
@@ -324,6 +324,13 @@ pub(super) fn ask_each(calls: &[(DataControl<'_>, Call<'_>)]) -> Vec<Result<(Str
         if let Err(error) = first.machines.run_actions(&requests, &mut answers) {
             // After the last action, the error replaces its result.
             answers.ended.truncate(calls.len() - 1);
+            // An unreachable machine must not cost its timeout for each action.
+            while let DataError::Connection(cause) = &error
+                && !cause.has_started
+                && answers.ended.len() < calls.len() - 1
+            {
+                answers.finish(Err(DataError::Connection(cause.clone())));
+            }
             answers.finish(Err(error));
         }
     }

@@ -93,6 +93,15 @@ pub(crate) enum DataError {
 }
 
 impl DataError {
+    /// Whether the machine could not even start a script.
+    pub(crate) fn is_unreachable(&self) -> bool {
+        match self {
+            Self::Connection(error) => !error.has_started,
+            Self::Action { source, .. } => source.is_unreachable(),
+            _ => false,
+        }
+    }
+
     pub fn file(verb: &'static str, path: &Path) -> impl Fn(io::Error) -> Self + Copy {
         move |source| Self::File {
             verb,

@@ -19,9 +19,10 @@ use std::sync::Arc;
 use camino::Utf8Path;
 
 use crate::compose::sources::Sources;
-use crate::data::action::{Action, Call, DataMachines as _, Request};
+use crate::data::action::{Action, Call, DataMachines as _, Outputs, Request};
 use crate::data::decision::Assumption;
 use crate::delivery::exec::ExecRequest;
+use crate::delivery::invocation::ScriptExit;
 use crate::delivery::traffic::visit::Visit;
 use crate::delivery::traffic::{Machines, Operation};
 use crate::delivery::{
@@ -182,6 +183,12 @@ fn record_probes(couriers: &Couriers, loaded: &Loaded, state: &State, target: &T
     }
 }
 
+impl Outputs for std::io::Sink {
+    fn end(&mut self, _: ScriptExit) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
 fn record_data_actions(
     couriers: &Couriers,
     loaded: &Loaded,
@@ -207,6 +214,9 @@ fn record_data_actions(
                 is_forced: false,
             };
             drop(couriers.run_action(request, None, &mut std::io::sink()));
+            if action == Action::StopConsumer {
+                drop(couriers.run_actions(&[request], &mut std::io::sink()));
+            }
         }
     }
 }

@@ -62,6 +62,7 @@ impl Backup<'_> {
                         self.add_gap(&control.service.name, &format!("{}: {cause}", place.node));
                     }
                 }
+                Err(error) if error.is_unreachable() => return warn(control.service, place, error),
                 Err(error) => warn(control.service, place, error),
             }
         }

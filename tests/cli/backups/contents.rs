@@ -93,6 +93,25 @@ fn unsaved_files_that_would_stop_a_deploy_exit_4_and_leave_the_backup_complete()
 }
 
 #[test]
+fn an_unreachable_machine_without_data_costs_one_login_and_one_warning() {
+    require!("ssh");
+    let service = |name| format!("[services.{name}]\nnode = 'n'\napply = ['true']\n");
+    let bench = with_data(&["a", "b", "c", "d", "e", "f"].map(service).concat());
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let (sender, connections) = std::sync::mpsc::channel();
+    std::thread::spawn(move || listener.incoming().try_for_each(|_open| sender.send(())));
+    bench.edit(
+        "courier = 'local'\nroot = 'n'",
+        &format!("courier = 'openssh'\naddress = '127.0.0.1'\nport = {port}"),
+    );
+    let output = bench.grid(&["backup", "--all", "safe"]).exits(0).all();
+    assert_eq!(output.matches("warning:").count(), 1, "{output}");
+    // The courier tries three times.
+    assert_eq!(connections.try_iter().count(), 3, "{output}");
+}
+
+#[test]
 fn a_file_that_grows_is_harmless() {
     let mut bench = with_data("");
     let (file, start) = (format!("{MEDIA}/events"), "a".repeat(BYTES));
