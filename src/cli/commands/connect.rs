@@ -39,11 +39,6 @@ pub struct Arguments {
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    if context.ui.json {
-        return Err(CommandError::usage(
-            "`grid connect` does not support --json",
-        ));
-    }
     let reading = context.reading()?;
     let (mesh, state) = (&reading.loaded.mesh, &reading.state);
     let (provider, consumer) = match arguments.account.split_once('/') {

@@ -143,6 +143,7 @@ const fn without_json(command: &Command) -> Option<&'static str> {
     Some(match command {
         Command::Init(_) => "init",
         Command::Try(_) => "try",
+        Command::Connect(_) => "connect",
         Command::Site(_) => "site",
         Command::Completions(_) => "completions",
         Command::Man(_) => "man",

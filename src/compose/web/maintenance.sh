@@ -5,7 +5,8 @@ set -u
 umask 077
 source=${0%/*} route=/var/lib/grid-balancer/routes/$key
 rule="http-request return status 503 content-type '$content_type' file $route/$page"
-rule="$rule hdr retry-after 600 hdr cache-control no-store"
+# Without a condition, HAProxy would warn of the later rules.
+rule="$rule hdr retry-after 600 hdr cache-control no-store if TRUE"
 
 # HAProxy reads the page at each start, and it must outlast the release.
 install_page() {

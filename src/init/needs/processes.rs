@@ -45,7 +45,7 @@ pub(crate) fn declare(survey: &Survey, command: fn(&str, &Survey) -> Command, dr
     declare_migration(survey, command, draft);
     if let Some(line) = &hosting.first_run {
         draft.task(format!(
-            "after the first push, run app.json's `{line}` with `grid exec box --service app`"
+            "after the first push, run app.json's `{line}` with `grid run app -- COMMAND`"
         ));
     }
 }

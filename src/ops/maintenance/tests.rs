@@ -21,8 +21,8 @@ use crate::types::{Digest, Era, Finding, StoreId};
 const TODAY: jiff::civil::Date = jiff::civil::date(2026, 1, 1);
 const MESH: &str = "mesh.name = 'shop'
 defaults.firewall = false
-nodes.a = { courier = 'local', root = 'a', address = '192.0.2.1' }
-nodes.b = { courier = 'local', root = 'b', address = '192.0.2.2' }
+nodes.a = { courier = 'local', root = 'a', address = '10.0.0.1' }
+nodes.b = { courier = 'local', root = 'b', address = '10.0.0.2' }
 [services.db]
 node = 'b'
 provides.kind = 'rabbitmq'

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: an operator opens the databases, runs jobs and commands, and reads the servers' logs, also in a container
+# bed: an operator opens the databases, runs jobs and commands, reads logs and turns visitors away, also in a container
 # needs: root ip nsenter cgroup2 curl busybox python3 redis-server bare
 # slow
 # all: debian-12
@@ -12,6 +12,8 @@
 . "$BEDS/support/containers.sh"
 # shellcheck source=tests/beds/support/engines.sh
 . "$BEDS/support/engines.sh"
+# shellcheck source=tests/beds/support/on-call-maintenance.sh
+. "$BEDS/support/on-call-maintenance.sh"
 
 machines web1 web2
 install_engine web1 &
@@ -19,15 +21,6 @@ grid 0 init "$B/fresh"
 busybox_layer "$B/base"
 program_layer "$B/base" /usr/bin/redis-{server,cli}
 oci_layout "$MESH/oci" '{"Env": ["PATH=/bin:/usr/bin"]}' "$B/base"
-cat >"$MESH/server.pl" <<'END'
-socket(S, 2, 1, 0) && setsockopt(S, 1, 2, 1) && bind(S, pack("S n x12", 2, $ENV{PORT} // 8000))
-  && listen(S, 64) or die $!;
-while (accept(C, S)) {
-  while (<C>) { last if /^\r$/ }
-  syswrite C, "HTTP/1.0 200 -\r\n\r\nv1\n";
-  close C;
-}
-END
 cat >"$MESH/nightly.sh" <<'END'
 echo >>/var/lib/runs
 echo "run $(wc -l </var/lib/runs) with $DATABASE_URL"
@@ -56,13 +49,13 @@ run.tick = { command = ["echo", "tick from the image"], schedule = "yearly" }
 provides = { kind = "redis", host = "127.0.0.1", port = 6400 }
 [services.app]
 nodes = ["web1", "web2"]
-files = [{ path = "server.pl", source = "server.pl" }, { path = "nightly.sh", source = "nightly.sh" }]
+files = [{ path = "nightly.sh", source = "nightly.sh" }]
 consumes = { db = {}, cache = { database = 3 } }
-run.web = ["perl", "server.pl"]
+run.worker = ["sleep", "infinity"]
 run.nightly = { command = ["sh", "nightly.sh"], schedule = "yearly" }
 run.broken = { command = ["sh", "-c", "echo no such table; exit 3"], schedule = "yearly" }
-web = { domains = ["$(address web1)"], https = false, port = 8000, on = ["web1"] }
 END
+declare_blog
 wait $!
 grid 0 issue box/visitor --outside
 grid 0 push --all
@@ -171,6 +164,8 @@ server_logs() {
   says 'Ready to accept connections'
   grid 0 logs cache --since +1h
   silent 'Ready to accept connections'
+  on_terminal 0 -- logs box
+  says 'Ready to accept connections'
   grid 4 logs db -f --since nonsense
   in_background follower logs db -f -n 1
   follower=$!
@@ -186,4 +181,5 @@ server_logs() {
   seen "the logs had the servers' files, also of a server that could not start"
 }
 
-scenarios clients no_password_is_an_argument jobs_run_once commands server_logs
+scenarios clients no_password_is_an_argument jobs_run_once commands server_logs \
+  list_processes turn_visitors_away deploy_during_maintenance end_maintenance

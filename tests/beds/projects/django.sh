@@ -55,8 +55,8 @@ diff <(manual_block 'text file=grid_requirements.txt') <(sed 1d "$MESH/grid_requ
 first_push
 has_no_debug_page "DEBUG = True"
 
-grid 0 exec box --service app -- env DJANGO_SUPERUSER_PASSWORD=editor \
-  venv/bin/python manage.py createsuperuser --noinput --username editor --email editor@shop.example
+grid 0 run app -- env DJANGO_SUPERUSER_PASSWORD=editor \
+  python manage.py createsuperuser --noinput --username editor --email editor@shop.example
 post /admin/login/ --form username=editor --form password=editor
 post /admin/notes/note/add/ --form title=Milk --form "file=@$B/upload.txt"
 expect Milk at box runuser -u postgres -- env -C / psql -d shop -Atc 'SELECT title FROM notes_note'
@@ -78,8 +78,10 @@ has_data
 kill "${uploads[@]}"
 seen "logged in and posted a form over HTTPS; stalled uploads held up no other request"
 
+grid 0 maintenance app on
 renews_when_due
-seen "the certificate was renewed when a third of its lifetime was left, and no earlier"
+grid 0 maintenance app off
+seen "the certificate was renewed during maintenance, when a third of its lifetime was left, and no earlier"
 
 deploy_again
 [ "${GRID_TEST_TIER:-}" = all ] || exit 0

@@ -1,22 +1,16 @@
 # shellcheck shell=bash
-# The steps of the bed `on-call` for `grid ps` and `grid maintenance`. Its mesh has been pushed.
-
-ps_and_maintenance() {
-  list_processes
-  add_blog
-  turn_visitors_away
-  deploy_during_maintenance
-  end_maintenance
-}
+# The steps of the bed `on-call` for `grid ps` and `grid maintenance`. They follow its jobs.
 
 list_processes() {
   local age='[0-9]+ (s|min)' cpu='[0-9]+[.][0-9] s'
   grid 0 ps
   # Bare machines have no memory controller.
-  matches "^app.web +web2 +running +$age +0 .*$cpu *$"
+  matches "^app.worker +web2 +running +$age +0 .*$cpu *$"
   matches "^app.nightly +web1 +scheduled +success, $age ago +in [0-9]+ "
   matches "^app.broken +web1 +failed +exit-code, $age ago +in [0-9]+ "
   matches "^box.main +web1 +running +$age +0 .*$cpu *$"
+  on_terminal 0 -- ps app
+  matches 'app.worker +web1 +running'
   grid 0 ps box --json
   says '"cpu_milliseconds"'
   says '"next_run"'
@@ -24,8 +18,8 @@ list_processes() {
   seen "ps listed daemons, jobs and a container"
 }
 
-# A site with a balancer on each machine, and another service at one of its paths.
-add_blog() {
+# A site with a balancer on each machine, and a container at one of its paths.
+declare_blog() {
   cat >"$MESH/blog.pl" <<'END'
 use IO::Socket;
 my $listener = IO::Socket::INET->new(LocalPort => $ENV{PORT}, Listen => 64, ReuseAddr => 1) or die $!;
@@ -48,13 +42,11 @@ web.on = ["web1", "web2"]
 web.haproxy = ["tcp-request inspect-delay 1s", "http-request allow"]
 
 [services.feed]
-node = "web2"
-files = [{ path = "blog.pl", source = "blog.pl" }, { path = "version", content = "feed" }]
-run.web = ["perl", "blog.pl"]
+node = "web1"
+image = { path = "oci", port = 8000 }
+run.web = ["sh", "-c", "mkdir /www && echo feed >/www/feed && exec httpd -f -p 8000 -h /www"]
 web = { under = "blog", paths = ["/feed"], haproxy = ["http-request allow"] }
 END
-  grid 0 push --behind
-  expect 1 visit_blog web2
 }
 visit_blog() { get "$1" "${2:-/}" -H "Host: ${host:-blog.example}" --no-fail "${@:3}"; }
 answers_with_page() { # MACHINE
@@ -65,13 +57,19 @@ is_closed() { answers_with_page web1 && host=www.blog.example answers_with_page 
 blog_version() { at web1 sh -c 'cat /var/lib/grid/*/current/services/blog/version'; }
 
 turn_visitors_away() {
+  expect 1 visit_blog web2
+  on_terminal 0 -- maintenance feed on
+  [[ $(visit_blog web2 /feed) = *"Down for maintenance"* ]] || fail "the default page is missing"
+  expect 1 visit_blog web2
+  grid 0 maintenance feed off
+  seen "a container at one path of a site had a maintenance of its own"
+
   # Every byte, up to the limit.
   perl -e 'print map { chr } (0 .. 255) x 64' >"$B/page.html"
   at web1 systemctl stop grid.shop.blog.web
   mv "$MESH/blog.pl" "$B/"
-  grid 0 maintenance blog on
-  [[ $(visit_blog web1) = *"Down for maintenance"* ]] || fail "the default page is missing"
   grid 0 maintenance blog on --page "$B/page.html"
+  silent warning
   grid 0 ps blog
   matches "^blog.web +web1 +stopped"
   at web1 systemctl start grid.shop.blog.web
@@ -82,9 +80,13 @@ turn_visitors_away() {
   says "blog is in maintenance since"
   seen "maintenance began without a source, and neither needed nor started the stopped process"
 
+  grid 0 store export "$B/export"
+  GRID_STORE=$B/imported grid 0 store import "$B/export"
+  GRID_STORE=$B/imported grid 0 status
+  says "blog is in maintenance since"
   bare reboot web2 >/dev/null
   within 60 is_closed
-  seen "the page outlasted a boot"
+  seen "the maintenance outlasted an export and a boot"
 }
 
 deploy_during_maintenance() {
@@ -117,7 +119,7 @@ end_maintenance() {
   expect 1 visit_blog web1
   answers_with_page web2 || fail "the unreachable balancer has changed"
   grid 4 ps
-  matches "^app.web +web2 +unknown *$"
+  matches "^app.worker +web2 +unknown *$"
   at web2 systemctl start ssh
   grid 0 plan
   says "maintenance"

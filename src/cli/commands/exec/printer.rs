@@ -101,7 +101,11 @@ impl<'a> EventPrinter<'a> {
             let shown = self.printable(line, may_have_key);
             if is_prefixed {
                 let shown = shown.trim_end_matches(' ');
-                text.extend([prefix.as_str(), if shown.is_empty() { "" } else { " " }, shown]);
+                text.extend([
+                    prefix.as_str(),
+                    if shown.is_empty() { "" } else { " " },
+                    shown,
+                ]);
             } else {
                 text.push_str(&shown);
             }
