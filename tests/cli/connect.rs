@@ -4,7 +4,7 @@ use super::run::on_terminal;
 use crate::support::{Bench, one_service};
 
 /// Passes a load and a check, whose sessions have the name `grid`.
-const PSQL: &str = r#"[ "${PGAPPNAME-}" != grid ] || { cat >/dev/null; exit; }
+const PSQL: &str = r#"[ "${PGAPPNAME-}" != grid ] || { grep -q 'RESET grid.probe' || echo end; exit; }
 echo "arguments $*"
 echo "password of ${#PGPASSWORD} characters"
 printf 'prompt> '; read -r line; echo "read $line"; exit 3"#;
@@ -67,9 +67,9 @@ fn a_terminal_does_not_echo_the_password_and_reaches_into_a_container() {
         &["connect", "db", "--admin"],
     );
     assert_eq!(
-        String::from_utf8_lossy(seen.exits(3).raw()),
-        "with a terminal\r\narguments -p 1 -h 127.0.0.1 -p 1 -U boss --no-password --dbname=postgres\r\n\
-         password of 11 characters\r\nprompt> hello\r\nread hello\r\n[restored]"
+        String::from_utf8_lossy(seen.exits(3).raw()).replace('\r', ""),
+        "with a terminal\narguments -p 1 -h 127.0.0.1 -p 1 -U boss --no-password --dbname=postgres\n\
+         password of 11 characters\nprompt> hello\nread hello\n[restored]"
     );
 }
 

@@ -24,9 +24,9 @@ use crate::types::Command;
         grid run app --node web2 -- bash           on this machine\n\n\
         A job runs in its unit, on the machine that has its timer. A run in progress is joined. Ctrl-C leaves it \
         running. The exit status is 4 if the run fails.\n\n\
-        A command runs as with `grid exec --service`, for up to 24 hours, with the programs of `dependencies` in PATH. \
-        It gets a terminal if standard input and output are one; otherwise secrets are redacted from its output. The \
-        exit status is the command's, or 4 if the machine fails.")]
+        A command gets the service's directory, user and variables, with the programs of `dependencies` in PATH, and runs \
+        for up to 24 hours. It gets a terminal if standard input and output are one; otherwise secrets are redacted from \
+        its output. The exit status is the command's, or 4 if the machine fails.")]
 pub struct Arguments {
     /// The service
     #[arg(value_name = "SERVICE")]

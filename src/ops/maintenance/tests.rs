@@ -42,6 +42,8 @@ web = { domains = ['shop.example'], https = false, on = ['a', 'b'] }
 
 struct Shop {
     declaration: String,
+    /// The machines' roots are in it, and their paths enter the units.
+    directory: tempfile::TempDir,
     store: MemoryStore,
     /// The findings of the last push.
     output: String,
@@ -56,6 +58,7 @@ impl Shop {
     fn deployed() -> Self {
         let mut shop = Self {
             declaration: MESH.to_owned(),
+            directory: tempfile::tempdir().unwrap(),
             store: MemoryStore::new(StoreId([7; 8]), Era(1)),
             output: String::new(),
         };
@@ -75,8 +78,7 @@ impl Shop {
         deploy: DeployOptions,
         prepare: impl FnOnce(&Mesh, &mut MemoryStore, &Arc<dyn Sources>),
     ) -> bool {
-        let directory = tempfile::tempdir().unwrap();
-        let path = Utf8Path::from_path(directory.path()).unwrap();
+        let path = Utf8Path::from_path(self.directory.path()).unwrap();
         fs::write(path.join("mesh.toml"), &self.declaration).unwrap();
         let loaded = crate::mesh::load(path).unwrap_or_else(|errors| panic!("{errors}"));
         let no_identity = Box::new(|| Err(IdentityError::NoHome));
@@ -232,7 +234,7 @@ fn a_balancer_that_is_left_out_fails_the_command_and_follows_later() {
         shop.declaration.clone_from(&held);
         assert!(!shop.order("app", order));
         shop.says(fault);
-        assert!(shop.push());
+        assert!(shop.push(), "{}", shop.output);
         shop.says(fault);
         shop.declaration = MESH.to_owned();
         assert!(shop.push());

@@ -58,12 +58,6 @@ blog_version() { at web1 sh -c 'cat /var/lib/grid/*/current/services/blog/versio
 
 turn_visitors_away() {
   expect 1 visit_blog web2
-  on_terminal 0 -- maintenance feed on
-  [[ $(visit_blog web2 /feed) = *"Down for maintenance"* ]] || fail "the default page is missing"
-  expect 1 visit_blog web2
-  grid 0 maintenance feed off
-  seen "a container at one path of a site had a maintenance of its own"
-
   # Every byte, up to the limit.
   perl -e 'print map { chr } (0 .. 255) x 64' >"$B/page.html"
   at web1 systemctl stop grid.shop.blog.web
@@ -122,8 +116,13 @@ end_maintenance() {
   matches "^app.worker +web2 +unknown *$"
   at web2 systemctl start ssh
   grid 0 plan
-  says "maintenance"
+  says "restart blog-web (new maintenance state)"
   grid 0 push --behind
   expect 1 visit_blog web2
   seen "the maintenance ended, on an unreachable balancer with the next push"
+
+  on_terminal 0 -- maintenance feed on
+  [[ $(visit_blog web2 /feed) = *"Down for maintenance"* ]] || fail "the default page is missing"
+  expect 1 visit_blog web2
+  seen "a container at one path of a site had a maintenance of its own"
 }

@@ -53,6 +53,8 @@ fn every_command_gives_its_usual_result_or_the_error_of_the_missing_source() {
         ("exec atlas --show-secrets -- echo hello", 0, "hello"),
         ("run web -- echo hello", 0, "hello"),
         ("connect accounts/billing", 2, "is not a PostgreSQL"),
+        ("ps web", 0, "no process in `run`"),
+        ("maintenance web on", 2, "only a service with `web`"),
         ("history", 0, "push --all"),
         ("provisions", 0, "billing"),
         ("set-aside", 0, ""),
