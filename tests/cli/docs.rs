@@ -185,11 +185,14 @@ fn commands(text: &str) -> Vec<Vec<String>> {
     found
 }
 
-/// Splits arguments like a shell, up to a comment, a pipe, or the explanation that follows two spaces.
+/// Splits arguments like a shell, up to a comment, a pipe, a redirection, or the explanation that follows two spaces.
 fn split(text: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut rest = text.trim_start();
-    while !rest.is_empty() && !rest.starts_with(['#', '|', '>', '&', ';']) {
+    while !rest.is_empty()
+        && !rest.starts_with(['#', '|', '>', '&', ';'])
+        && !rest.starts_with("< ")
+    {
         let (word, after) = match rest.chars().next() {
             Some(quote @ ('\'' | '"')) => rest[1..].split_once(quote).unwrap_or((&rest[1..], "")),
             _ => rest.split_at(rest.find(' ').unwrap_or(rest.len())),
