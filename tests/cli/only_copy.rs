@@ -25,7 +25,7 @@ fn raw_output_is_unchanged_and_altered_output_is_reported() {
     for script in [
         "head -c 70000 /dev/zero | tr '\\0' x",
         "tar -cz mesh.toml",
-        "printf 'a\\tb\\n'",
+        "printf 'a\\033b\\n'",
     ] {
         let script = format!("cd {} && {script}", bench.path("").display());
         bench
