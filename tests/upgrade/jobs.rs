@@ -77,7 +77,7 @@ fn an_image_load_from_an_earlier_boot_is_dropped() {
     );
     let fixture = unpack();
     let calls = run_on_records(&fixture, &script);
-    let removal = regex::Regex::new(r"^rmi \S+model:[0-9a-f]{64}\n$").unwrap();
+    let removal = regex::Regex::new(r"^version\nrmi \S+model:[0-9a-f]{64}\n$").unwrap();
     assert!(removal.is_match(&calls), "{calls}");
     assert_eq!(run_on_records(&fixture, &script), "");
 }
