@@ -138,15 +138,17 @@ pub(super) fn conclude(
     add_keeping(&mut report, inputs, state, progress);
     add_maintenance(&mut report, inputs, &world);
     let mut problems = open_problems(&world, &report);
-    // A push that keeps versions was not asked to deliver those edits.
     let is_unasked = |problem: &mut OpenProblem| {
-        problem.state == Some(DataState::Withheld) && !inputs.deploy.scope.is_everything()
+        problem.state == Some(DataState::Withheld)
+            && inputs
+                .keeping
+                .may_leave_edit(problem.service.as_ref(), &world)
     };
     for problem in problems.extract_if(.., is_unasked) {
         inputs.note(problem.data_finding());
     }
     problems.retain(|problem| {
-        is_answerable(problem, &report) && inputs.keeping.answers_for(problem, &report, &world)
+        is_answerable(problem, &report) && inputs.keeping.answers_for(problem, &report)
     });
     for node in progress.handover.required_balancers() {
         if report.on_hold.contains_key(node) {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::detection::{deployed_name, find, instances};
+use super::detection::{deployed_name, find, instances, is_declared};
 use super::paths::{DeployedPaths, merged, parse_path};
-use crate::kinds::ExecOptions;
+use crate::kinds::{ExecOptions, Wants};
 use crate::mesh::{Consumption, Mesh, Provides, Service};
 use crate::state::edits::{Database, Edit, EditRecord};
 use crate::state::sent::Fleet;
@@ -46,9 +46,71 @@ pub(crate) fn withhold<'a>(
     Ok(withheld)
 }
 
-/// Puts back the paths whose removal waits. After the loss of a machine, only `records` still have them.
-pub(crate) fn add_waiting_paths(mesh: &mut Mesh, records: &[EditRecord]) {
-    add_dropped_paths(mesh, records.iter().filter(|record| record.waits()));
+/// Takes out the waiting edits of paths and databases. After the loss of a machine, only `records` still have them.
+pub(crate) fn withhold_recorded(mesh: &mut Mesh, fleet: &Fleet, records: &[EditRecord]) {
+    let waiting = records.iter().filter(|record| record.waits());
+    add_dropped_paths(mesh, waiting.clone());
+    for record in waiting {
+        let name = &record.service;
+        if let Edit::Database { from, to } = &record.edit
+            && let Some(wants) = granted_database(mesh, fleet, name, from)
+            && let Some(service) = mesh.services.get_mut(name)
+            && is_declared(service, &record.edit)
+        {
+            let declared = service.consumes.get(&to.provider);
+            let wait = declared.is_none_or(|consumption| consumption.wait);
+            if grants_of(fleet, &to.provider, name).next().is_none() {
+                service.consumes.remove(&to.provider);
+            }
+            let consumption = Consumption {
+                wait,
+                wants: wants.clone(),
+            };
+            service.consumes.insert(from.provider.clone(), consumption);
+        }
+    }
+}
+
+/// Whether only `record` still tells the deployed value, as it may after the loss of a machine.
+pub(crate) fn outlasts_loss(mesh: &Mesh, fleet: &Fleet, record: &EditRecord) -> bool {
+    let Some(service) = mesh.services.get(&record.service) else {
+        return false;
+    };
+    let is_needed = match &record.edit {
+        Edit::Path { .. } => true,
+        Edit::Database { from, .. } => {
+            deployed_name(fleet, service).is_none()
+                && granted_database(mesh, fleet, &service.name, from).is_some()
+        }
+        _ => false,
+    };
+    is_needed && !service.nodes.is_empty() && is_declared(service, &record.edit)
+}
+
+fn grants_of<'a>(
+    fleet: &'a Fleet,
+    provider: &ServiceName,
+    consumer: &ServiceName,
+) -> impl Iterator<Item = &'a Wants> {
+    let lists = fleet
+        .values()
+        .filter_map(move |machine| machine.sent.as_ref()?.grants(provider));
+    let own = lists
+        .flatten()
+        .filter(move |grant| grant.consumer == *consumer);
+    own.map(|grant| &grant.wants)
+}
+
+/// The options with which a declared provider still grants `database` to `consumer`.
+fn granted_database<'a>(
+    mesh: &Mesh,
+    fleet: &'a Fleet,
+    consumer: &ServiceName,
+    database: &Database,
+) -> Option<&'a Wants> {
+    let provider = mesh.services.get(&database.provider)?;
+    let mut granted = grants_of(fleet, &provider.name, consumer);
+    granted.find(|wants| wants.database_of(consumer) == Some(database.name.as_str()))
 }
 
 pub(crate) fn add_dropped_paths<'a>(

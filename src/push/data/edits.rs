@@ -84,7 +84,7 @@ pub(in crate::push) fn review(
     reviewed.mesh = state
         .read(|state, store| edits::withhold(declared, (&state.fleet, store), &paths, withheld))?;
     if let Some(mesh) = &mut reviewed.mesh {
-        edits::add_waiting_paths(mesh, &verdicts);
+        edits::withhold_recorded(mesh, &state.fleet, &verdicts);
         let waiting = verdicts
             .iter()
             .filter(|record| record.waits() && record.edit.concerns_version());
@@ -105,26 +105,15 @@ pub(in crate::push) fn review(
     Ok(reviewed)
 }
 
-/// The waits of `persist` that a recovery takes over. A lost machine has neither the files nor the former list.
+/// The waits that a recovery takes over. A lost machine has neither the files nor the former list or binding.
 fn standing_waits(inputs: &Inputs<'_>, state: &State) -> Vec<EditRecord> {
-    let mut standing = Vec::new();
-    for record in state
-        .deployments
-        .data
-        .edits
-        .iter()
-        .filter(|_| inputs.deploy.recovers)
-    {
-        if let (Edit::Path { .. }, Verdict::Waits(message)) = (&record.edit, &record.verdict)
-            && let Some(service) = inputs.mesh.services.get(&record.service)
-            && !service.nodes.is_empty()
-            && edits::is_declared(service, &record.edit)
-        {
-            inputs.note_once(FindingKind::Data.warning(message).of(&record.service));
-            standing.push(record.clone());
-        }
-    }
-    standing
+    let records = state.deployments.data.edits.iter();
+    let standing = records.filter(|record| {
+        inputs.deploy.recovers
+            && record.waits()
+            && edits::outlasts_loss(inputs.mesh, &state.fleet, record)
+    });
+    standing.cloned().collect()
 }
 
 /// It has no message, because the wait is reported as a problem with data.

@@ -9,7 +9,6 @@ use super::refusals::Effect;
 use super::{Keeping, KeepingProgress};
 use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
-use crate::data::problems::DataState;
 use crate::push::PushOptions;
 use crate::push::report::Report;
 use crate::push::report::problems::{OpenProblem, ProblemKind};
@@ -97,12 +96,9 @@ impl Keeping<'_> {
     }
 
     /// Whether `problem` concerns a change that the push was to deliver.
-    pub fn answers_for(&self, problem: &OpenProblem, report: &Report, world: &World<'_>) -> bool {
+    pub fn answers_for(&self, problem: &OpenProblem, report: &Report) -> bool {
         if self.scope.is_everything() {
-            // A recovery is complete once the service runs without the edit.
-            let is_withheld = self.recovers && problem.state == Some(DataState::Withheld);
-            let mut waiting = problem.service.iter().filter(|_| is_withheld);
-            return !waiting.any(|name| self.runs_everywhere(name, world));
+            return true;
         }
         match (problem.kind, &problem.service) {
             (ProblemKind::Halted | ProblemKind::Unfinished, Some(name)) => {
@@ -115,6 +111,12 @@ impl Keeping<'_> {
             }
             _ => true,
         }
+    }
+
+    /// Whether the push is complete although an edit of `service` waits: it keeps versions, or has recovered the service.
+    pub fn may_leave_edit(&self, service: Option<&ServiceName>, world: &World<'_>) -> bool {
+        !self.scope.is_everything()
+            || (self.recovers && service.is_some_and(|name| self.runs_everywhere(name, world)))
     }
 
     /// A machine that waits for the files of another is missing from the declaration, and may be a lost one.

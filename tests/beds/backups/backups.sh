@@ -103,6 +103,18 @@ for edit in database provider removed-provider; do
   grid 4 push --behind
   shop_runs 1
 done
+# The files keep shop from starting in the first push of the recovery.
+edit=recovery
+declare_shop 1-$edit 'db.database = "shop"\npersist = ["uploads\/"]'
+grid 0 push --behind
+echo photo >"$B/machines/web/current/services/shop/uploads/photo"
+declare_shop 2-$edit 'db.database = "other"\npersist = ["uploads\/"]'
+grid 4 push --behind
+grid 0 backup --all "$B/waiting"
+rm -r "$B/machines/web"
+grid 0 restore --all "$B/waiting" --yes
+says 'consumes.db.database = "shop"'
+shop_runs 1
 declare_shop 4 'db.database = "other"'
 grid 0 push --behind --accept-data shop
 expect other cat "$(binding web shop db)/database"
@@ -110,7 +122,7 @@ as shop 'CREATE TABLE notes (n int)'
 mv "$MESH/mesh.toml.before" "$MESH/mesh.toml"
 grid 0 push --behind
 has_total shop 2
-seen "a switch to an empty database waited through a rotation and a rollback, and one to a database with tables did not"
+seen "a switch to an empty database waited through a rotation, a rollback and a recovery, and one to a database with tables did not"
 
 mkdir "$MESH/env"
 stage() { # OPTIONS OF SHOP, DATABASE OF REPORTS
