@@ -33,7 +33,7 @@ is_common_placeholder() {
 # Whether $path is a directory in $target that has nothing to add to the running version's, and may become a link.
 is_vacant() {
 	local top="$target"
-	case $new_directories in *"${tab}services/$svc/$path"["$nl/"]*) return 1 ;; esac
+	case $new_directories in *"${tab}services/$svc/$path$nl"* | *"${tab}services/$svc/$path/"*) return 1 ;; esac
 	is_directory "$target/$path" && each_child is_common_placeholder "$path/"
 }
 link_carried_path() {
