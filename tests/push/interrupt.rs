@@ -181,7 +181,8 @@ fn progress_bar_shows_current_step_and_is_cleared_at_end() {
     let bench = two_machines();
     let mut terminal = OnATerminal::pushing(&bench);
     began(&bench);
-    terminal.until("atlas  apply of slow");
+    terminal.until("atlas  00:0");
+    terminal.until("  apply of slow");
     let_go(&bench);
     assert!(terminal.script.wait().unwrap().success());
     let seen = terminal.seen();
