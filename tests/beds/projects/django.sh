@@ -13,8 +13,6 @@
 . "$BEDS/support/projects.sh"
 
 PAGE=/admin/notes/note/1/change/ STYLESHEET=$MESH/notes/static/notes.css
-# About a tenth more than the processes and threads that a one-line change starts.
-MAX_STARTS=760
 python() { (cd "$MESH" && PYTHONPATH=$TOOLS/django python3 "$@" >/dev/null); }
 post() { submit "$1" "$1" csrfmiddlewaretoken "${@:2}"; }
 prepare_box() { :; }

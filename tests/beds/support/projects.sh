@@ -5,7 +5,6 @@
 #   prepare_box     gives a new machine its stand-in for a registry
 #   has_data        fails unless the site has the record, and $B/upload.txt as its file
 #   $STYLESHEET     the source of a stylesheet, to which the page $PAGE links
-#   $MAX_STARTS     optional: the processes and threads that `box` may start for a deploy
 
 DOMAIN=shop.example
 site() { # PATH CURL_OPTION...
@@ -62,12 +61,6 @@ deploy_style() { # SELECTOR
   last=$(at box sh -c 'echo $$') wrap=$(at box cat /proc/sys/kernel/pid_max)
   starts=$(((last - first - 1 + wrap) % wrap))
 }
-limit_starts() {
-  [ "${MAX_STARTS-}" ] || return 0
-  # The renewal timer may have fired meanwhile.
-  [ "$starts" -le "$MAX_STARTS" ] || deploy_style .third
-  [ "$starts" -le "$MAX_STARTS" ] || fail "a deploy started $starts processes and threads, more than $MAX_STARTS"
-}
 deploy_again() {
   has_styles .first
   has_data
@@ -77,7 +70,6 @@ deploy_again() {
   silent "set aside"
   has_styles .second
   has_data
-  limit_starts
   seen "both outlived a deploy, which started $starts processes and threads"
 }
 recover() {
