@@ -34,10 +34,11 @@ print_redis_files() {
 }
 
 # Puts its local time before each line from $start on, as digits. A line without a time belongs to the one before it.
+# So does an indented one, which continues a message, and may quote any time.
 add_times() {
 	awk -v start="$start" '
 		function emit(time, line) { if (time "" >= start "") print time, line }
-		{ head = substr($0, 1, 80) }
+		{ head = /^[ \t]/ ? "" : substr($0, 1, 80) }
 		match(head, /[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9][ T][0-9][0-9]:[0-9][0-9]:[0-9][0-9]/) {
 			time = substr(head, RSTART, RLENGTH)
 		}
@@ -51,12 +52,14 @@ add_times() {
 }
 print_past() {
 	entries=$(eval "$journal") || return
+	# Only the first line of a long message has its time.
+	case $count in +*) depth=$count ;; *) depth=$((count + 1000)) ;; esac
 	{
 		[ -z "$entries" ] || printf '%s\n' "$entries" | add_times
 		for file; do
 			# logrotate may just have emptied the file.
-			[ ! -r "$file.1" ] || tail -n "$count" "$file.1" | add_times
-			tail -n "$count" "$file" | add_times
+			[ ! -r "$file.1" ] || tail -n "$depth" "$file.1" | add_times
+			tail -n "$depth" "$file" | add_times
 		done
 	} | LC_ALL=C sort -s -k 1,1 | tail -n "$count" | cut -d ' ' -f 2-
 }

@@ -18,7 +18,10 @@ fn the_files_of_the_providers_cluster_are_merged_with_the_journal_by_time() {
     );
     bench.file("other.log", "2027-01-05 06:00:09.000 UTC other\n");
     bench.file("b.log.1", "2027-01-05 06:00:00.000 UTC rotated\n");
-    bench.file("b.log", "2027-01-05 06:00:01.000 UTC first\n\tcontinued\n");
+    bench.file(
+        "b.log",
+        "2027-01-05 06:00:01.000 UTC first\n\tcontinued\n\t'2099-01-01 00:00:00' quoted\n",
+    );
     bench.file("data/current_logfiles", "stderr log/today.log\n");
     bench.file(
         "data/log/today.log",
@@ -32,7 +35,7 @@ fn the_files_of_the_providers_cluster_are_merged_with_the_journal_by_time() {
     };
     assert_eq!(
         last_words(&[]),
-        "rotated first \tcontinued journal collected"
+        "rotated first \tcontinued quoted journal collected"
     );
     assert_eq!(last_words(&["-n", "2"]), "journal collected");
     assert_eq!(last_words(&["-n", "0"]), "");
