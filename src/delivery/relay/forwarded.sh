@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 # Tells whether a connection that the SSH server opens is as good as this shell's. A forced command or a PAM module may
 # have put the shell in another network namespace, and a gateway may have started it on another machine.
+# A gateway that runs `ssh` goes unnoticed, since the shell then descends from a second server.
 shares_network_with_server() {
 	process=$$
 	while [ "$process" -gt 1 ] && read -r stat <"/proc/$process/stat"; do
