@@ -45,8 +45,10 @@ pub(super) fn log_in(
 }
 
 fn shares_network(link: &mut dyn Link) -> Result<bool, Failure> {
+    let host_key = link.forwarder().and_then(Forwarder::host_key);
     let mut script = resumable_script();
     script
+        .set("host_key", host_key.as_deref().unwrap_or("none"))
         .include(include_str!("forwarded.sh"))
         .line("await_next_script");
     await_one_of(link, &[&format!("\n{READY}\n")])?;

@@ -5,6 +5,8 @@ use std::os::fd::BorrowedFd;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use ssh2::{BlockDirections, Channel, Session};
 
@@ -34,6 +36,11 @@ pub(in crate::delivery) struct Forwarder<'a> {
 }
 
 impl<'a> Forwarder<'a> {
+    /// The key of the server that forwards, as in its `.pub` file.
+    pub fn host_key(self) -> Option<String> {
+        self.session.host_key().map(|(key, _)| STANDARD.encode(key))
+    }
+
     /// Gives no cause for a failure: not every server tells a forbidden connection from a refused one.
     /// The connection lasts `lifetime` at most.
     pub fn connect(

@@ -10,6 +10,8 @@
 # needs@mysql-9: root sshd openssl busybox conda:mysql-9
 # shellcheck disable=SC2016
 . "$(dirname "$0")/../support/bed.sh"
+# grid forwards logins only through a server whose key is in /etc/ssh.
+SSHD_WRAPPER=(unshare --mount sh -c 'mount --bind "$0" /etc/ssh && exec "$@"' "$B/sshd")
 # shellcheck source=tests/beds/support/database/common.sh
 . "$BEDS/support/database/common.sh"
 
@@ -157,6 +159,12 @@ forwarding() {
   configure_sshd 'LogLevel DEBUG1'
   probe 0
   grep -q "direct_tcpip: .*target 127.0.0.1 port $PORT" "$B/sshd/borealis.log" || fail "the login was not forwarded"
+  # A gateway's key is not on the machine.
+  configure_sshd 'LogLevel DEBUG1'
+  mv "$B"/sshd/host.{pub,away}
+  probe 0
+  mv "$B"/sshd/host.{away,pub}
+  ! grep -q direct_tcpip "$B/sshd/borealis.log" || fail "a server with another machine's key forwarded the login"
   sed 's/^/restrict /' "$HOME/.ssh/id_ed25519.pub" >"$B/sshd/restricted"
   for setting in 'AllowTcpForwarding no' "PermitOpen 127.0.0.1:$SSH_PORT" "AuthorizedKeysFile $B/sshd/restricted"; do
     configure_sshd "$setting"

@@ -111,7 +111,7 @@ cut_off() {
 not_listening() { ! (exec 3<>"/dev/tcp/$(address "$1")/$SSH_PORT") 2>/dev/null; }
 listening() { (exec 3<>"/dev/tcp/$(address "$1")/$SSH_PORT") 2>/dev/null; }
 start_sshd() {
-  /usr/sbin/sshd -f "$B/sshd/$1.conf" -E "$B/sshd/$1.log"
+  ${SSHD_WRAPPER+"${SSHD_WRAPPER[@]}"} /usr/sbin/sshd -f "$B/sshd/$1.conf" -E "$B/sshd/$1.log"
   within 5 listening "$1"
 }
 # The [nodes.NAME] tables of all machines.
