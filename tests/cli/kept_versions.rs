@@ -117,6 +117,27 @@ fn a_secret_and_an_account_arrive_without_any_source() {
 }
 
 #[test]
+fn a_service_named_like_the_site_daemon_takes_secrets_accounts_and_rollbacks() {
+    for policy in POLICIES {
+        let bench = deployed(policy);
+        bench.edit("[services.side]", "[services.site]");
+        grid(&bench, "push --all").exits(0);
+        let read = |file| bench.read(&format!("a/current/services/site/{file}"));
+        write(&bench, "app1 side2");
+        bench.file("pay", "second-key");
+        grid(&bench, "push --keep-versions").exits(0);
+        assert_eq!([read("key"), read("code")], ["second-key", "side1"]);
+        let old = password(&bench, "site");
+        grid(&bench, "rotate db/site").exits(0);
+        grid(&bench, "push --keep-versions").exits(0);
+        assert!(!is_granted(&bench, &old) && is_granted(&bench, &password(&bench, "site")));
+        grid(&bench, "push --behind").exits(0);
+        grid(&bench, "rollback site").exits(0);
+        assert_eq!(read("code"), "side1");
+    }
+}
+
+#[test]
 fn no_service_or_machine_is_added_moved_or_removed() {
     let bench = deployed("");
     let before = bench.read("mesh.toml");

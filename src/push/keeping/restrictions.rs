@@ -125,7 +125,9 @@ impl Run<'_> {
                 });
                 services.extend(restriction.map(|restriction| (name.clone(), restriction)));
             }
+            // Without `[signals]`, an ordinary service may have this name.
             if let Ok(site) = ServiceName::new(SITE_SERVICE)
+                && !mesh.services.contains_key(&site)
                 && machine.freezes_site(&site, self.inputs.sources.as_ref())
             {
                 services.insert(site, Restriction::Frozen);
