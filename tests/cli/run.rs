@@ -1,5 +1,7 @@
 //! `grid run`, and the spinner. The bed `on-call` runs jobs against systemd.
 
+use std::fs::File;
+
 use crate::support::{Bench, Seen, events, one_service, schema};
 
 /// Runs grid on a terminal, with the pairs of `dialogue` as tests/terminal.py takes them.
@@ -41,6 +43,39 @@ fn a_command_runs_once_with_its_input_and_exit_code_and_secrets_are_redacted() {
     schema::hold("exec", &events);
     let end = serde_json::json!({"event": "exited", "node": "n", "code": 0});
     assert_eq!(events, [end]);
+}
+
+#[test]
+fn a_redirected_dump_has_no_errors_and_only_a_file_gets_its_secrets() {
+    let bench = one_service(
+        "env.KEY = '{{ secrets.key }}'\n[secrets]\nkey = { command = ['echo', 'postgres:Qx7+Zk9'] }",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    let long_line = [b'x'; 100_000];
+    let data = [b"\0\xff\x1b\r\n", &long_line[..], b" postgres\n\xfe"].concat();
+    std::fs::write(bench.path("data"), &data).unwrap();
+    let script = r#"echo "warning: $KEY" >&2; cat; printf %s "$KEY""#;
+    let command = ["run", "app", "--", "sh", "-c", script];
+
+    let piped = bench.grid_reading(&data, &command).exits(0);
+    assert!(piped.raw() == [&data[..], b"[redacted]"].concat());
+    let errors = piped.stderr();
+    assert!(errors.contains("warning: [redacted]") && errors.contains("`exec --raw`"));
+
+    let redirected = |name: &str, is_log: bool| {
+        let mut grid = bench.command(&command);
+        let file = File::create(bench.path(name)).unwrap();
+        if is_log {
+            grid.stderr(file.try_clone().unwrap());
+        }
+        grid.stdin(File::open(bench.path("data")).unwrap());
+        assert!(grid.stdout(file).output().unwrap().status.success());
+        std::fs::read(bench.path(name)).unwrap()
+    };
+    assert!(redirected("dump", false) == [&data[..], b"postgres:Qx7+Zk9"].concat());
+    bench.grid(&["history"]).prints("run app");
+    let log = String::from_utf8(redirected("log", true)).unwrap();
+    assert!(log.contains("warning: [redacted]\n") && !log.contains("Qx7"));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 mod execution;
 mod handshake;
 mod printer;
+mod redactor;
 mod stdin;
 
 use std::collections::BTreeSet;
@@ -11,7 +12,7 @@ use std::time::Duration;
 use clap::Args;
 
 pub(super) use self::execution::{Caller, Execution, LONG_TIMEOUT, Mode, TIMEOUT, binary_output};
-pub(super) use self::stdin::is_on_terminal;
+pub(super) use self::stdin::{is_on_terminal, is_output_saved, is_output_shared};
 use crate::cli::context::Context;
 use crate::cli::duration::parse_limit;
 use crate::cli::exit::CommandError;

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 
-use super::exec::{Caller, Execution, LONG_TIMEOUT, Mode, is_on_terminal};
+use super::exec::{
+    Caller, Execution, LONG_TIMEOUT, Mode, is_on_terminal, is_output_saved, is_output_shared,
+};
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::short_list;
@@ -25,8 +27,9 @@ use crate::types::Command;
         A job runs in its unit, on the machine that has its timer. A run in progress is joined. Ctrl-C leaves it \
         running. The exit status is 4 if the run fails.\n\n\
         A command gets the service's directory, user and variables, with the programs of `dependencies` in PATH, and runs \
-        for up to 24 hours. It gets a terminal if standard input and output are one; otherwise secrets are redacted from \
-        its output. The exit status is the command's, or 4 if the machine fails.")]
+        for up to 24 hours. It gets a terminal if standard input and output are one. A file gets its output byte for \
+        byte; elsewhere secrets are redacted. If only the output is redirected, the last 200 lines of standard error \
+        follow at the end. The exit status is the command's, or 4 if the machine fails.")]
 pub struct Arguments {
     /// The service
     #[arg(value_name = "SERVICE")]
@@ -74,9 +77,16 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         let mut execution = Execution::new(Caller::Transparent, nodes, command, LONG_TIMEOUT);
         execution.request.service = Some(service.name.clone());
         execution.has_input = true;
-        if is_on_terminal() && !context.ui.json {
-            execution.mode = Mode::Terminal;
-            execution.journal_entry = Some(format!("run {}", service.name));
+        if !context.ui.json {
+            if is_on_terminal() {
+                execution.mode = Mode::Terminal;
+            } else if !is_output_shared() {
+                execution.mode = Mode::Raw;
+            }
+            // A file may be a dump, but a pipe may also be the log of a CI job.
+            if is_on_terminal() || is_output_saved() {
+                execution.journal_entry = Some(format!("run {}", service.name));
+            }
         }
         execution
     };

@@ -5,6 +5,7 @@ use std::io::Write;
 use std::time::Duration;
 
 use super::printer::EventPrinter;
+use super::redactor::Redactor;
 use super::{handshake, stdin};
 use crate::cli::context::{Context, Reading};
 use crate::cli::exit::CommandError;
@@ -18,7 +19,8 @@ pub(in crate::cli) const TIMEOUT: Duration = Duration::from_secs(10 * 60);
 /// For a command that the operator ends.
 pub(in crate::cli) const LONG_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The way that the output travels. Only lines can be redacted, or come from several machines.
+/// The way that the output travels. Only lines can come from several machines, and only [`Mode::Raw`] keeps standard
+/// error apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::cli) enum Mode {
     Lines,
@@ -161,7 +163,19 @@ impl Execution {
             };
             couriers.exec_on_terminal(target, &self.request, input, terminal)
         } else {
-            let result = couriers.exec_raw(target, &self.request, input, &mut output);
+            let result = if self.journal_entry.is_some() {
+                couriers.exec_raw(target, &self.request, input, &mut output)
+            } else {
+                let mut output = Redactor::new(printer.secrets.clone(), output);
+                let result = couriers.exec_raw(target, &self.request, input, &mut output);
+                // After a failure, the last line may end within a secret.
+                if result.is_ok() {
+                    printer.is_altered = output.finish().map_err(|error| {
+                        CommandError::failed(format!("failed to write the output: {error}"))
+                    })?;
+                }
+                result
+            };
             result.map(|(code, errors)| {
                 printer.print_errors(&errors);
                 code

@@ -16,7 +16,7 @@ use crate::types::text::is_plain_ascii;
 
 pub(super) struct EventPrinter<'a> {
     ui: &'a mut Ui,
-    secrets: Secrets,
+    pub secrets: Secrets,
     caller: Caller,
     machine_count: usize,
     name_width: usize,
@@ -26,7 +26,7 @@ pub(super) struct EventPrinter<'a> {
     /// Printing ends at its first error, while the commands run on.
     printed: Result<(), CommandError>,
     /// Whether the output differs from the command's own.
-    is_altered: bool,
+    pub is_altered: bool,
 }
 
 impl<'a> EventPrinter<'a> {
@@ -168,7 +168,12 @@ impl<'a> EventPrinter<'a> {
     /// Prints the standard error of a command in [`Mode::Raw`].
     pub fn print_errors(&self, lines: &[String]) {
         let print_error = self.ui.stderr_printer();
-        for line in lines {
+        let stream: String = lines
+            .iter()
+            .flat_map(|line| [line.as_str(), "\n"])
+            .collect();
+        for line in self.secrets.redact_cut_start(&stream).lines() {
+            let line = self.secrets.redact(line.to_owned());
             print_error(&Line::of(line.replace('\t', " ")));
         }
     }

@@ -52,11 +52,16 @@ pub(in crate::cli) fn is_on_terminal() -> bool {
 }
 
 /// Whether standard output is a file of its own, rather than a log that it shares with standard error.
-pub(super) fn is_output_saved() -> bool {
-    fstat(io::stdout()).is_ok_and(|output| {
-        let is_log = fstat(io::stderr()).is_ok_and(|errors| errors.st_ino == output.st_ino);
-        FileType::from_raw_mode(output.st_mode) == FileType::RegularFile && !is_log
-    })
+pub(in crate::cli) fn is_output_saved() -> bool {
+    let kind = fstat(io::stdout()).map(|output| FileType::from_raw_mode(output.st_mode));
+    kind == Ok(FileType::RegularFile) && !is_output_shared()
+}
+
+/// Whether standard output and standard error have one destination.
+pub(in crate::cli) fn is_output_shared() -> bool {
+    let [output, errors] = [fstat(io::stdout()), fstat(io::stderr())]
+        .map(|stat| stat.ok().map(|stat| (stat.st_dev, stat.st_ino)));
+    output == errors
 }
 
 /// Standard input as it arrives.
