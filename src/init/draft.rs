@@ -196,7 +196,7 @@ impl Draft {
     /// Sets a variable to literal text. The first value of a variable stays.
     pub fn set(&mut self, variable: &str, text: &str) {
         let mut template = text.replace('{', "{{ '{' }}");
-        if unexpanded_variable(&template).is_some() {
+        if unexpanded_variable(variable, &template).is_some() {
             template = format!("{{% raw %}}{template}{{% endraw %}}");
         }
         self.set_template(variable, &template);

@@ -81,7 +81,7 @@ fn unexpanded_variables(service: &Service) -> impl Iterator<Item = Fault> {
     let tables = of_dependencies.chain([("env", &application.env)]);
     tables.flat_map(move |(key, env)| {
         env.iter().filter_map(move |(name, value)| {
-            let variable = unexpanded_variable(value)?;
+            let variable = unexpanded_variable(name, value)?;
             Some(Fault {
                 service: service.name.clone(),
                 message: format!(

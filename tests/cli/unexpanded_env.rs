@@ -70,6 +70,21 @@ fn evident_references_fail_the_check_and_other_expansions_get_a_warning() {
     }
 }
 
+#[test]
+fn a_value_in_lower_case_is_a_reference_only_to_its_own_name() {
+    for (line, code) in [
+        ("secret_key = '$secret_key'", 3),
+        ("SECRET_KEY = '$secret_key'", 3),
+        ("SECRET_KEY = '{% raw %}$secret_key{% endraw %}'", 0),
+        ("PASSWORD = '$ecret_1'", 0),
+        ("STAGE = '$default'", 0),
+        ("ARGON2ID = '$argon2id$v=19$m=65536$c2FsdA'", 0),
+    ] {
+        let bench = one_service(&format!("env.{line}"));
+        assert_eq!(bench.grid(&["check"]).code(), code, "{line}");
+    }
+}
+
 /// No push of this grid deploys a reference without `raw`, so another literal value stands in for one.
 #[test]
 fn raw_around_an_unchanged_value_is_no_new_version() {

@@ -23,8 +23,12 @@ static REFERENCE: LazyLock<Option<Regex>> = LazyLock::new(|| {
 static RAW_BLOCK: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r"(?s)\{%\s*raw\s*%\}(.*?)\{%\s*endraw\s*%\}").ok());
 
-/// The variable that `value` evidently refers to, although it would reach the process as literal text.
-pub(crate) fn unexpanded_variable(value: &str) -> Option<String> {
+/// The variable that the `value` of `name` evidently refers to, although it would reach the process as literal text.
+pub(crate) fn unexpanded_variable(name: &str, value: &str) -> Option<String> {
+    let variable = value.strip_prefix('$');
+    if let Some(own) = variable.filter(|variable| variable.eq_ignore_ascii_case(name)) {
+        return Some(own.to_owned());
+    }
     // Most declarations never need the patterns compiled.
     value.find('$')?;
     let plain = if is_template(value) {

@@ -43,7 +43,7 @@ Some(format!("`image.args.{name}` of {service} keeps ${variable} as literal text
 }
 
 fn finding(name: &str, value: &str, env: &BTreeMap<String, String>) -> Option<String> {
-    if value.contains("{% raw %}") || unexpanded_variable(value).is_some() {
+    if value.contains("{% raw %}") || unexpanded_variable(name, value).is_some() {
         return None;
     }
     let (text, hint) = if value.contains("${{") {
