@@ -4,8 +4,12 @@
 # A stamp is the line "DATE TIME ZONE ./PATH". The record "commands" has those that a command left, so a file counts as
 # the application's from its next change. So does a file that the application had written before the command.
 #
+# Processes also start outside any command, as after a crash. So the record "output" describes the files of the first
+# start, in lines "CHECKSUM  ./PATH", and "SIZE ./PATH" for those of up to 512 bytes.
+#
 # Needs: BASICS, CACHES, $root, $svc, $directory, $record
-# Provides: print_application_stamps, record_command_files, print_command_files
+# Provides: print_application_stamps, record_command_files, record_check_files, print_command_files,
+#   record_start_output
 
 # Prints the stamps of the files that are newer than the deployment and its first start. Fails if it misses any.
 print_stamps() (
@@ -20,10 +24,13 @@ print_stamps() (
 	# A file may vanish meanwhile.
 	[ $? -le 1 ]
 ) 2>/dev/null
+# Prints the stamps $1 of the paths that the stamps $2 lack.
+print_other_stamps() { printf "%s\n" "$1" "$2" "$2" | LC_ALL=C sort -k 4 | LC_ALL=C uniq -u -f 3; }
 # Precedes a command.
 print_application_stamps() {
 	local stamps
 	stamps=$(print_stamps) || return 1
+	[ -z "$stamps" ] || [ ! -s "$record.output" ] || stamps=$(print_other_stamps "$stamps" "$(print_start_output)")
 	[ "$stamps" ] || return 0
 	if [ -s "$record.commands" ]; then
 		print_difference "$stamps" "$(cat "$record.commands" 2>/dev/null)"
@@ -38,9 +45,75 @@ record_command_files() {
 	[ "$stamps" != "$1" ] || [ -s "$record.commands" ] || return 0
 	(
 		umask 077
-		printf "%s\n" "$stamps" "$1" "$1" | LC_ALL=C sort -k 4 | LC_ALL=C uniq -u -f 3 >"$record.commands"
+		print_other_stamps "$stamps" "$1" >"$record.commands"
 	) 2>/dev/null || :
 }
+# Follows a probe's check instead. Probes run often, so an upload that coincides with one must stay the application's.
+record_check_files() {
+	local stamps
+	stamps=$(print_application_stamps) && [ "$stamps" != "$1" ] || return 0
+	record_command_files "$1$nl$(print_other_stamps "$stamps" "$(print_output_paths | sed 's/^/- - - /')")"
+}
 print_command_files() {
-	[ ! -s "$record.commands" ] || { print_stamps; cat "$record.commands"; } | select_lines -d | cut -d / -f 2-
+	[ -s "$record.commands" ] || [ -s "$record.output" ] || return 0
+	{
+		[ ! -s "$record.commands" ] || { print_stamps; cat "$record.commands"; } | select_lines -d
+		print_start_output
+	} | cut -d / -f 2-
+}
+
+# Follows the first start, which began at the time of the file $1.
+record_start_output() (
+	cd "$directory" || exit 0
+	read_caches "$root/current"
+	# These stop no version anyway.
+	caches="$caches$nl*.log${nl}log/${nl}logs/$nl/tmp/$nl.*/"
+	build_cache_test
+	output=$(timeout 20 find . ! -path . $cache_test -prune -o -type f -newer "$1" -size -131072 -exec sha256sum {} + \
+		-size -2 -exec stat -c "%s %n" {} +)
+	umask 077
+	[ -z "$output" ] && [ ! -f "$record.output" ] || say "$output" >"$record.output"
+) 2>/dev/null
+# Prints "- - - ./PATH" for each file of the first start that has gained no data.
+print_start_output() (
+	IFS=$nl
+	set -f
+	[ -s "$record.output" ] && cd "$directory" || exit 0
+	{
+		{ in_chunks print_present_sums "$(print_output_paths)"; cat "$record.output"; } |
+			select_lines -d | sed -n 's,^[0-9a-f]*  \./,./,p'
+		print_renewed_output
+	} | sed 's/^/- - - /'
+) 2>/dev/null
+print_output_paths() { sed -n 's,^[0-9a-f]*  \./,./,p' "$record.output"; }
+print_present_sums() { timeout 20 find "$@" -prune -type f -size -131072 -exec sha256sum {} + || :; }
+print_times() { stat -c "%Y %s %n" "$@" || :; }
+# A process ID or a time differs after each start. Only its moment tells it from data, so this is limited to small files
+# that have not grown, and to the first two minutes of a process that the receiver has not watched. In a crash loop, the
+# previous process may be the writer.
+print_renewed_output() {
+	local small unit units
+	small=$(sed -n 's,^[0-9]* \./,./,p' "$record.output")
+	read_line "$root/current/commands/$svc/processes"
+	units=$(IFS=" " && for unit in $first_line; do case $unit in *.service) say "$unit" ;; esac done)
+	[ "$small" ] && [ "$units" ] || return 0
+	{
+		say "now $(date +%s) $(cat /proc/uptime)"
+		stat -c "watched %Y" "$record.watched"
+		timeout 10 systemctl show --property NRestarts,ExecMainStartTimestampMonotonic $units
+		say ""
+		cat "$record.output"
+		in_chunks print_times "$small"
+	} | LC_ALL=C awk -F "[ =]" '
+		{ path = substr($0, index($0, "./")) }
+		$1 == "now" { boot = $2 - $3 }
+		$1 == "watched" { watched = $2 }
+		$1 == "NRestarts" { restarts = $2 }
+		$1 == "ExecMainStartTimestampMonotonic" && $2 > 0 { start = boot + $2 / 1e6 }
+		!NF && start > watched - 1 { earliest[++count] = start - (restarts ? 120 : 2); latest[count] = start + 120 }
+		!NF { start = 0 }
+		/^[0-9]+ [.]/ { size[path] = $1 + 0 }
+		/^[0-9]+ [0-9]+ [.]/ && $2 <= size[path] {
+			for (i = 1; i <= count; i++) if ($1 >= earliest[i] && $1 <= latest[i]) { print path; break }
+		}'
 }

@@ -187,6 +187,67 @@ fn logs_hidden_directories_and_the_files_of_commands_stop_no_version() {
 }
 
 #[test]
+fn files_that_appear_until_the_check_passes_stop_no_version() {
+    let bench = deployed("check = ['sh', '-c', 'sleep 0.02; date +%N >late']");
+    push(&bench, "2").exits(0);
+    bench.grid(&["restart", "app"]).exits(0);
+    push(&bench, "3").exits(0);
+    // This push only checks.
+    push(&bench, "3").exits(0);
+    bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
+    let output = push(&bench, "4").exits(0).all();
+    assert!(!output.contains("warning"), "{output}");
+    write(&bench, "late");
+    bench.grid(&["restart", "app"]).exits(0);
+    push(&bench, "5").exits(4).prints(r#"persist = ["late"]"#);
+}
+
+#[test]
+fn an_upload_during_a_probe_stops_a_version() {
+    let bench = deployed(
+        "check = ['sh', '-c', 'sleep 0.02; date +%N >own; [ -z $GRID_READ_ONLY ] || echo >upload']",
+    );
+    bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
+    let line = printed_line(&push(&bench, "2").exits(4));
+    assert_eq!(line, r#"persist = ["upload"]"#);
+}
+
+#[test]
+fn a_start_outside_grid_may_write_the_same_files_again() {
+    let bench = deployed("");
+    let start = "['sh', '-c', 'sleep 0.02; printf same >same; printf 0000 >data']";
+    bench.edit("['true']", start);
+    push(&bench, "2").exits(0);
+    write(&bench, "same");
+    push(&bench, "3").exits(0);
+
+    write(&bench, "same");
+    write(&bench, "data");
+    let line = printed_line(&push(&bench, "4").exits(4));
+    assert_eq!(line, r#"persist = ["data"]"#);
+}
+
+/// The `apply` of `a` stands for a crashing process of `app`, which restarts in whichever directory is current.
+#[test]
+fn a_process_that_restarts_before_its_turn_stops_no_version() {
+    let bench = deployed(
+        "[services.a]
+        node = 'm'
+        files = [{ path = 'version', source = 'app/version' }]
+        apply = ['sh', '-c', 'sleep 0.02; date +%N >$GRID_RELEASE/../app/state']",
+    );
+    let start = "['sh', '-c', 'sleep 0.02; date +%N >state; ! grep -q bad version']";
+    bench.edit("['true']", start);
+    bench.file("app/version", "accepted");
+    bench
+        .grid(&["push", "--all", "--accept-data", "app"])
+        .exits(0);
+    push(&bench, "2").exits(0);
+    push(&bench, "bad").exits(4).prints("rolled back");
+    push(&bench, "3").exits(0);
+}
+
+#[test]
 fn the_output_of_a_providers_load_stops_no_version() {
     let bench = one_service(
         "files = [{ path = '.', source = 'app/' }]

@@ -57,6 +57,7 @@ may_outrun_workers() { has_workers_to_outrun || { [ "$rolling_back" ] && [ -f "$
 # A rollback goes on to the next services while workers finish their jobs.
 can_pass_jobs() { [ "$rolling_back" ] && no_service_is_starting; }
 end_turn() {
+	end_start "$own_release"
 	[ "$rolling_back" ] || report "applied $svc"
 	release_requests || return 1
 	[ "$rolling_back$recovering" ] || activated_services="$activated_services $svc"

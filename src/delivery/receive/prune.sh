@@ -49,7 +49,7 @@ delete_directory() {
 	fi
 	discard "$directory"
 	for suffix in state time started next files sums built rewritten dependencies runtime system applying \
-		standby commands; do
+		standby commands output watched; do
 		[ ! -f "$record.$suffix" ] || discard "$record.$suffix"
 	done
 }

@@ -123,6 +123,7 @@ restore_files() {
 		current=- current_target=""
 		return 0
 	fi
+	each_new_service begin_start_in_rollback
 	switch_to "$old" || return 1
 	#@ back-switched
 	announce verify - 0

@@ -60,7 +60,7 @@ begin_apply() {
 	[ "$1" != "$new" ] || begin_deployment
 	has_step a || return 0
 	[ "$rolling_back" ] || reload_units_after_pause
-	begin_later_apply "$1"
+	begin_start "$1"
 	mark_applying "$1"
 	mark_start apply
 	select_workdir "$1" active
@@ -73,7 +73,6 @@ end_apply() {
 	[ "$1" = "$new" ] || other=$new
 	if has_step a; then
 		#@ applied
-		end_later_apply "$1"
 		[ "$status" != 0 ] || release_units "$other" "$1" || status=1
 		restore_directory_links "$1" || status=1
 	else
@@ -128,7 +127,12 @@ begin_check() {
 	return 0
 }
 # Runs the check until it passes or times out.
-passes_check() { ! begin_check "$@" || retry_check "$releases/$1/commands/$svc/check" "$svc_check_timeout" "$workdir"; }
+passes_check() {
+	begin_check "$@" || return 0
+	begin_lone_check "$1"
+	retry_check "$releases/$1/commands/$svc/check" "$svc_check_timeout" "$workdir" || return 1
+	end_command "$1"
+}
 check_service() {
 	passes_check "$1" || fail check "$svc" "$run_error" "$run_code" || return
 	watch_overlap

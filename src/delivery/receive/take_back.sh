@@ -23,11 +23,12 @@ record_origins() {
 		>>"$root/set-aside/.unreported"
 }
 print_lacking_files() {
-	local file entry persistent
+	local file entry persistent output
 	persistent=$(each_persistent "$root/current" print_persistent)
+	output=$(print_command_files)
 	for file in $1; do
 		for entry in $persistent; do case $file/ in "$entry"/*) continue 2 ;; esac done
-		is_recreated "$file" || say "$file"
+		is_recreated "$file" || { has_line "$output" "$file" && is_file "$root/current/services/$svc/$file"; } || say "$file"
 	done
 }
 

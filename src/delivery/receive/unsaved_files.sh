@@ -87,16 +87,49 @@ refuse_data_loss() { refuse_directory_loss && refuse_container_loss; }
 refuse_late_data_loss() { { [ -z "$is_slow" ] || refuse_directory_loss; } && refuse_late_container_loss; }
 
 # The output of a command that runs in release $1 stops no version, since the command runs for that version too.
+# Commands that follow each other without an `end_command` count as one.
 begin_command() {
-	locate_directory "$releases/$1" || return 0
+	local stamps
+	select_stamps "$1" && [ ! -f "$stamps" ] || return 0
 	list_directory "$directory"
-	[ -z "$entries" ] || print_application_stamps >"$scratch/stamps.$svc" || rm -f "$scratch/stamps.$svc"
+	[ -z "$entries" ] || print_application_stamps >"$stamps" || rm -f "$stamps"
 }
 end_command() {
-	[ -f "$scratch/stamps.$svc" ] && locate_directory "$releases/$1" || return 0
-	record_command_files "$(cat "$scratch/stamps.$svc")"
-	rm -f "$scratch/stamps.$svc"
+	local stamps
+	select_stamps "$1" && [ -f "$stamps" ] || return 0
+	record_command_files "$(cat "$stamps")"
+	rm -f "$stamps"
 }
-# The output of the first `apply` belongs to the deployment (written_files.sh).
-begin_later_apply() { { [ "$1" = "$new" ] && has "$fresh_services" "$svc"; } || begin_command "$1"; }
-end_later_apply() { end_command "$1"; }
+# A failed start stays open for the rollback or repair that follows, since its process may keep restarting.
+end_open_commands() {
+	local path svc
+	list_directory "$scratch"
+	for path in $entries; do
+		case ${path##*/} in stamps.*) path=${path##*/stamps.} ;; *) continue ;; esac
+		svc=${path#*.}
+		heartbeat tidy
+		end_command "${path%%.*}"
+	done
+}
+select_stamps() { locate_directory "$releases/$1" && stamps=${record%/*} && stamps=$scratch/stamps.${stamps##*/}.$svc; }
+
+# A start lasts from `apply` to the end of the check.
+is_first_start() { [ "$1" = "$new" ] && has "$fresh_services" "$svc"; }
+begin_start() { is_first_start "$1" || begin_command "$1"; }
+end_start() {
+	locate_directory "$releases/$1" || return 0
+	if is_first_start "$1" && [ -f "$root/run/started.apply.$svc" ] && ! has_image "$1" "$1"; then
+		list_directory "$directory"
+		[ -z "$entries" ] || record_start_output "$root/run/started.apply.$svc"
+	fi
+	[ ! -s "$record.output" ] || true >"$record.watched" || :
+	end_command "$1"
+}
+# systemd restarts a crashing process in the previous directory as soon as "current" has returned.
+begin_start_in_rollback() {
+	! has "$changes" new && was_attempted "$apply_attempts" || return 0
+	heartbeat roll-back
+	begin_command "$old"
+}
+# A check that writes a file has done so at the first start too.
+begin_lone_check() { ! locate_directory "$releases/$1" || [ ! -s "$record.output" ] || begin_command "$1"; }

@@ -122,7 +122,10 @@ impl HealthTest {
                 .include(include_str!("containers.sh"));
         }
         script
+            .include(shell_library::BASICS)
             .include(shell_library::BOOT_PORTS)
+            .include(shell_library::CACHES)
+            .include(shell_library::COMMAND_FILES)
             .include(shell_library::UNIT_STATES);
         Some(Invocation::new(
             &script.text(include_str!("health.sh")).finish(),

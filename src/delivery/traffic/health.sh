@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2015,SC2154
+# shellcheck shell=sh disable=SC2015,SC2034,SC2154
 # Tests the health of services in the current release, and changes no service: ORDER SERVICE:TIMEOUT...
 # Unless ORDER is empty, a missing certificate is ordered.
 # $kept_lists names the providers whose acknowledged grant list is not that of the release.
@@ -39,6 +39,15 @@ passes() {
 		cut -c-1000 | grep . | tail -n 120)
 	case $output in *"exit 0") ;; *) return 1 ;; esac
 }
+# A check that writes a file has done so at the first start too. Its files must stop no version.
+passes_check() {
+	root=${release%/*} svc=$service directory=$PWD record=${PWD%/services/*}/.service.$service
+	[ -s "$record.output" ] && stamps=$(print_application_stamps) || { passes "$commands/check" /dev/null; return; }
+	passes "$commands/check" /dev/null
+	status=$?
+	record_check_files "$stamps"
+	return $status
+}
 is_healthy() {
 	commands=$release/commands/$service GRID_RELEASE=$release/services/$service
 	output="its release is not fully active"
@@ -47,7 +56,7 @@ is_healthy() {
 	[ ! -L "$GRID_RELEASE" ] || { cd -P . && GRID_RELEASE=$PWD; }
 	output=$(observe_volumes "${release%/*}" "$service" 2>&1) || return 1
 	for step in require runtime; do passes "$commands/$step" /dev/null || return 1; done
-	has_steady_plain_check || passes "$commands/check" /dev/null || return 1
+	has_steady_plain_check || passes_check || return 1
 	# A grant list that outlasted a rollback replaces that of the release.
 	lists=${release%/*}/lists
 	if [ -d "$lists" ] && list=$(readlink "$release") && list=$lists/${list##*/}/$service && [ -f "$list/list" ]; then

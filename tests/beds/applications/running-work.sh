@@ -136,6 +136,12 @@ cp "$B/alone.toml" "$MESH/mesh.toml"
 release third
 seen "so was one that failed its check"
 
+# The push of `fourth` shows that the files of these starts stop no version.
+state=$(at box cat /var/lib/grid/bed/current/services/app/state.json)
+at box systemctl kill --signal KILL grid.bed.app.web grid.bed.app.worker
+within 60 is third visit
+within 60 at box grep -qvxF "$state" /var/lib/grid/bed/current/services/app/state.json
+
 # These names precede `app`.
 for name in a{0..9}; do
   cat >>"$MESH/mesh.toml" <<END
@@ -261,8 +267,7 @@ warns_of_kill push --behind
 expect sixth read_set_aside upload-sixth
 warns_of_kill restart app
 warns_of_kill backup app "$B/app.age" --stop
-# The start after the backup has written these again.
-edit '/^run.worker/d; s|^persist.*|&\ncaches = ["/from-start", "/state.json"]|'
+edit /^run.worker/d
 warns_of_kill push --behind
 seen "a push, a restart, a backup and the removal of the worker each warned of its kill"
 
