@@ -243,6 +243,7 @@ pub(crate) fn track(mesh: &Mesh, state: &State) -> DataRecords {
         for copy in &mut data.copies {
             match destination(mesh, service, &before, copy) {
                 Some(place) => flag_destination(&world, name, &before, copy, place),
+                None if is_awaited_in_place(copy) => {}
                 None => copy.destination = None,
             }
         }
@@ -254,13 +255,33 @@ pub(crate) fn track(mesh: &Mesh, state: &State) -> DataRecords {
     records
 }
 
+/// A kept service lacks the machines that wait for its files, so only [`end_unassigned_waits`] may end such a wait.
+fn is_awaited_in_place(copy: &LiveCopy) -> bool {
+    let mut places = copy.destination.iter();
+    copy.database.is_none() && places.any(|(place, _)| place.node == copy.place.node)
+}
+
+/// Stops awaiting files on the machines that `declared` has taken from their service.
+pub(crate) fn end_unassigned_waits(declared: &Mesh, records: &mut DataRecords) {
+    for (name, data) in &mut records.services {
+        let Some(service) = declared.services.get(name) else {
+            continue;
+        };
+        for copy in &mut data.copies {
+            if is_awaited_in_place(copy) && !service.nodes.contains(&copy.place.node) {
+                copy.destination = None;
+            }
+        }
+    }
+}
+
 /// Whether the service has left the machine of `copy`, and needs none of its files.
 fn is_given_up(world: &World<'_>, name: &ServiceName, copy: &LiveCopy) -> bool {
     let is_held = world
         .machine(&copy.place.node)
         .holds(copy.place.holder(name))
         .is_some();
-    !is_held && (!copy.is_unique || copy.is_redundant)
+    !is_held && !is_awaited_in_place(copy) && (!copy.is_unique || copy.is_redundant)
 }
 
 /// Flags `place` for an inspection, unless it is flagged already or serves `copy`.

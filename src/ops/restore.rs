@@ -103,6 +103,7 @@ impl<'a> Restore<'a> {
         selection: &Selection,
     ) -> Result<Self> {
         let mut state = store.load()?;
+        tracking::end_unassigned_waits(control.mesh, &mut state.deployments.data);
         // Only a push may drop the records of data that is no longer declared.
         let tracked = tracking::track(control.mesh, &state);
         let records = &mut state.deployments.data;

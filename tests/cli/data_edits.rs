@@ -113,6 +113,33 @@ fn a_recovery_during_the_wait_restores_the_deployed_version_and_its_files() {
     }
 }
 
+/// `app` runs on `m` and `n`, and has a file on `m`.
+fn on_two_machines(policy: &str) -> Bench {
+    let bench = one_service(&format!(
+        "persist = ['uploads/']\napply = ['true']\nfiles = [{{ path = 'version', content = 'v2' }}]\n{policy}\n\
+         [nodes.n]\ncourier = 'local'\nroot = 'n'"
+    ));
+    bench.edit("node = \"m\"", "nodes = ['m', 'n']");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.file(&of_app("uploads/photo"), "mine");
+    bench
+}
+
+#[test]
+fn a_machine_waits_for_its_lost_files_until_it_is_unassigned() {
+    let bench = on_two_machines("");
+    std::fs::remove_dir_all(bench.path("m")).unwrap();
+    bench.grid(&["push", "--all"]).exits(4);
+    bench.grid(&["push", "--keep-versions"]).exits(0);
+    bench
+        .grid(&["push", "--all"])
+        .exits(4)
+        .prints("is empty on m");
+    bench.edit("['m', 'n']", "['n']");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.grid(&["backup", "--all", "backups"]).exits(0);
+}
+
 #[test]
 fn a_recovery_during_the_wait_starts_the_service_beside_a_surviving_machine() {
     for policy in ["", "rollout = { waves = [1] }"] {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::execution::DataSteps;
 use super::steps::INSPECT_DATA;
 use crate::data::edits::{self, DeployedPaths, Suspect, messages};
-use crate::data::{DataControl, DataError};
+use crate::data::{DataControl, DataError, tracking};
 use crate::mesh::Mesh;
 use crate::push::DeployOptions;
 use crate::push::inputs::Inputs;
@@ -94,7 +94,10 @@ pub(in crate::push) fn review(
         let providers = removed.iter().map(|name| refusal(name, Effect::Freezes));
         reviewed.refusals = versions.chain(providers).collect();
     }
-    state.edit_data(|records| records.edits = verdicts);
+    state.edit_data(|records| {
+        records.edits = verdicts;
+        tracking::end_unassigned_waits(declared, records);
+    });
     let mesh = reviewed.mesh.as_ref().unwrap_or(declared);
     if let Some((mesh, refusals)) =
         state.read(|state, store| connections::withhold(mesh, (state, store), &inputs.deploy))?
