@@ -21,21 +21,27 @@ pub(crate) enum Disks {
 impl DataControl<'_> {
     /// Fails unless both places answer.
     pub fn compare_disks(&self, old: &Place, new: &Place) -> Result<Disks> {
-        let new_has = |line: &str| {
-            let answer = self.ask(Call::new(Action::Reach, new, &[]))?;
-            Ok::<_, DataError>(answer.lines().any(|other| other == line))
-        };
         // The push reports a new place that does not answer.
-        if new_has("bare").unwrap_or(true) {
+        if self.is_bare(new).unwrap_or(true) {
             return Ok(Disks::Unrelated);
         }
         let tag = new_tag();
         self.stamp(Action::Stamp, old, &tag)?;
-        Ok(if new_has(&tag)? {
+        Ok(if self.answers_with(new, &tag)? {
             Disks::Same
         } else {
             Disks::Cloned
         })
+    }
+
+    /// Whether the machine of `place` has no release.
+    pub fn is_bare(&self, place: &Place) -> Result<bool> {
+        self.answers_with(place, "bare")
+    }
+
+    fn answers_with(&self, place: &Place, line: &str) -> Result<bool> {
+        let answer = self.ask(Call::new(Action::Reach, place, &[]))?;
+        Ok(answer.lines().any(|other| other == line))
     }
 
     fn stamp(&self, action: Action, place: &Place, value: &str) -> Result<()> {

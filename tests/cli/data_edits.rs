@@ -164,6 +164,29 @@ fn a_recovery_during_the_wait_starts_the_service_beside_a_surviving_machine() {
 }
 
 #[test]
+fn pushes_between_a_loss_and_its_recovery_keep_the_edit_waiting() {
+    for nodes in ["['m']", "['m', 'n']"] {
+        let bench = on_two_machines("");
+        bench.edit("['m', 'n']", nodes);
+        bench.grid(&["push", "--all"]).exits(0);
+        bench.edit("['uploads/']", "['media/']");
+        bench.edit("'v2'", "'v3'");
+        bench.grid(&["push", "--all"]).exits(4);
+        bench.grid(&["backup", "--all", "backups"]).exits(0);
+        std::fs::remove_dir_all(bench.path("m")).unwrap();
+        bench.grid(&["push", "--all"]).exits(4);
+        for _ in 0..2 {
+            let push = bench.grid(&["push", "--all"]);
+            push.exits(4).prints("grid restore --all");
+        }
+        bench
+            .grid(&["restore", "--all", "backups", "--yes"])
+            .exits(0);
+        assert_runs(&bench, "v2");
+    }
+}
+
+#[test]
 fn a_recovery_names_the_path_that_an_unpushed_edit_drops() {
     let bench = deployed("['uploads/']");
     bench.file(&of_app("uploads/photo"), "mine");

@@ -8,8 +8,8 @@ use crate::data::left_behind;
 use crate::data::tracking::{held_place, with_known_copies};
 use crate::mesh::persist::PersistentPath;
 use crate::mesh::{Mesh, Service};
-use crate::state::data::{DataRecords, Item, LiveCopy, Place};
-use crate::state::edits::{Database, Edit};
+use crate::state::data::{CopyState, DataRecords, Item, LiveCopy, Place};
+use crate::state::edits::{Database, Edit, EditRecord};
 use crate::state::manifest::ServiceManifest;
 use crate::state::sent::Fleet;
 use crate::store::State;
@@ -26,6 +26,8 @@ pub(crate) struct Suspect {
     pub target: Option<Place>,
     /// Whether the records show tables in the former database, and none in the new one.
     pub is_known_loss: bool,
+    /// Whether the edit was waiting when a machine was lost, so that its sources prove nothing.
+    pub is_lost: bool,
 }
 
 impl Suspect {
@@ -36,11 +38,18 @@ impl Suspect {
             sources,
             target: None,
             is_known_loss: false,
+            is_lost: false,
         }
     }
 }
 
-pub(crate) fn find(mesh: &Mesh, state: &State, paths: &DeployedPaths) -> Vec<Suspect> {
+/// `recovers`: any machine may be lost.
+pub(crate) fn find(
+    mesh: &Mesh,
+    state: &State,
+    paths: &DeployedPaths,
+    recovers: bool,
+) -> Vec<Suspect> {
     let detector = Detector {
         mesh,
         state,
@@ -61,6 +70,11 @@ pub(crate) fn find(mesh: &Mesh, state: &State, paths: &DeployedPaths) -> Vec<Sus
             }
             None => suspects.extend(detector.replacements(service)),
         }
+    }
+    let records = state.deployments.data.edits.iter();
+    for lost in records.filter_map(|record| detector.lost_wait(record, recovers)) {
+        suspects.retain(|other| other.service != lost.service || other.edit != lost.edit);
+        suspects.push(lost);
     }
     suspects
 }
@@ -122,6 +136,50 @@ impl Detector<'_> {
     fn records(&self) -> &DataRecords {
         self.records
             .get_or_init(|| with_known_copies(self.mesh, self.state))
+    }
+
+    /// A lost machine has neither the data nor the former list or binding, so only `record` still tells the edit.
+    fn lost_wait(&self, record: &EditRecord, recovers: bool) -> Option<Suspect> {
+        let (fleet, edit) = (&self.state.fleet, &record.edit);
+        let service = self.mesh.services.get(&record.service)?;
+        if !record.waits() || service.nodes.is_empty() || !is_declared(service, edit) {
+            return None;
+        }
+        let (is_lost, target) = match edit {
+            Edit::Path { .. } => (recovers || self.has_lost_files(service), None),
+            Edit::Database { from, to } => {
+                let is_awaited = |copy: &LiveCopy| {
+                    copy.destination.as_ref().is_some_and(|(place, finding)| {
+                        place.node == copy.place.node && *finding != CopyState::Usable
+                    })
+                };
+                let is_lost = deployed_name(fleet, service).is_none()
+                    || self.copy_of(from).is_some_and(is_awaited);
+                (
+                    is_lost && self.mesh.services.contains_key(&from.provider),
+                    self.server_of(to),
+                )
+            }
+            _ => return None,
+        };
+        is_lost.then(|| Suspect {
+            target,
+            is_lost,
+            ..Suspect::new(service, edit.clone(), Vec::new())
+        })
+    }
+
+    fn has_lost_files(&self, service: &Service) -> bool {
+        let data = self.state.deployments.data.services.get(&service.name);
+        let mut places = data
+            .iter()
+            .flat_map(|data| &data.copies)
+            .map(|copy| &copy.place);
+        places.any(|place| {
+            let machine = self.state.fleet.get(&place.node);
+            let held = machine.and_then(|machine| machine.holds(place.holder(&service.name)));
+            service.nodes.contains(&place.node) && held.is_none()
+        })
     }
 
     /// The declared machines on which `holder` has persistent paths.

@@ -11,5 +11,5 @@ mod withholding;
 pub(crate) use self::detection::{Suspect, find, is_declared};
 pub(crate) use self::paths::{DeployedPaths, is_within};
 pub(crate) use self::withholding::{
-    add_dropped_paths, outlasts_loss, with_deployed_providers, withhold, withhold_recorded,
+    add_dropped_paths, with_deployed_providers, withhold, withhold_recorded,
 };

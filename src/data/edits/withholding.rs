@@ -53,7 +53,7 @@ pub(crate) fn withhold_recorded(mesh: &mut Mesh, fleet: &Fleet, records: &[EditR
     for record in waiting {
         let name = &record.service;
         if let Edit::Database { from, to } = &record.edit
-            && let Some(wants) = granted_database(mesh, fleet, name, from)
+            && let Some(wants) = former_options(mesh, fleet, name, (from, to))
             && let Some(service) = mesh.services.get_mut(name)
             && is_declared(service, &record.edit)
         {
@@ -62,29 +62,10 @@ pub(crate) fn withhold_recorded(mesh: &mut Mesh, fleet: &Fleet, records: &[EditR
             if grants_of(fleet, &to.provider, name).next().is_none() {
                 service.consumes.remove(&to.provider);
             }
-            let consumption = Consumption {
-                wait,
-                wants: wants.clone(),
-            };
+            let consumption = Consumption { wait, wants };
             service.consumes.insert(from.provider.clone(), consumption);
         }
     }
-}
-
-/// Whether only `record` still tells the deployed value, as it may after the loss of a machine.
-pub(crate) fn outlasts_loss(mesh: &Mesh, fleet: &Fleet, record: &EditRecord) -> bool {
-    let Some(service) = mesh.services.get(&record.service) else {
-        return false;
-    };
-    let is_needed = match &record.edit {
-        Edit::Path { .. } => true,
-        Edit::Database { from, .. } => {
-            deployed_name(fleet, service).is_none()
-                && granted_database(mesh, fleet, &service.name, from).is_some()
-        }
-        _ => false,
-    };
-    is_needed && !service.nodes.is_empty() && is_declared(service, &record.edit)
 }
 
 fn grants_of<'a>(
@@ -101,16 +82,23 @@ fn grants_of<'a>(
     own.map(|grant| &grant.wants)
 }
 
-/// The options with which a declared provider still grants `database` to `consumer`.
-fn granted_database<'a>(
+/// The options with which a declared provider grants `from` to `consumer`. Without a grant, those for `to` stand in.
+fn former_options(
     mesh: &Mesh,
-    fleet: &'a Fleet,
+    fleet: &Fleet,
     consumer: &ServiceName,
-    database: &Database,
-) -> Option<&'a Wants> {
-    let provider = mesh.services.get(&database.provider)?;
-    let mut granted = grants_of(fleet, &provider.name, consumer);
-    granted.find(|wants| wants.database_of(consumer) == Some(database.name.as_str()))
+    (from, to): (&Database, &Database),
+) -> Option<Wants> {
+    let provides = mesh.services.get(&from.provider)?.provides.as_ref()?;
+    let mut granted = grants_of(fleet, &from.provider, consumer);
+    let granted = granted.find(|wants| wants.database_of(consumer) == Some(from.name.as_str()));
+    let default = provides.provider.default_wants();
+    let declared = mesh.consumption(&to.provider, consumer);
+    let declared = declared.map(|consumption| &consumption.wants);
+    let declared = declared.filter(|wants| wants.name() == default.name());
+    granted
+        .cloned()
+        .or_else(|| declared.unwrap_or(&default).with_database(&from.name))
 }
 
 pub(crate) fn add_dropped_paths<'a>(
@@ -133,7 +121,7 @@ pub(crate) fn with_deployed_providers(
     store: &mut dyn Store,
 ) -> Result<Option<Mesh>, StoreError> {
     let (state, paths) = (store.load()?, DeployedPaths::default());
-    let suspects = find(declared, &state, &paths);
+    let suspects = find(declared, &state, &paths, false);
     let edits = suspects.iter().map(|one| (&one.service, &one.edit));
     let switches = edits.filter(|(_, edit)| edit.providers().is_some());
     withhold(declared, (&state.fleet, store), &paths, switches)

@@ -155,6 +155,18 @@ struct Options {
 #[serde(transparent)]
 pub struct SqlWants(#[schemars(with = "Options")] Arc<Options>);
 
+impl Wants {
+    /// `None` for a kind without SQL, or an invalid name.
+    pub(crate) fn with_database(&self, name: &str) -> Option<Self> {
+        let mut wants = self.clone();
+        let (Self::Postgresql(sql) | Self::Mysql(sql)) = &mut wants else {
+            return None;
+        };
+        Arc::make_mut(&mut sql.0).database = Some(DatabaseName::new(name).ok()?);
+        Some(wants)
+    }
+}
+
 impl SqlWants {
     pub(crate) fn database<'a>(&'a self, account: &Account<'a>) -> &'a str {
         self.database_of(account.consumer)

@@ -50,12 +50,8 @@ pub(in crate::push) fn review(
 ) -> Result<Reviewed, StoreError> {
     let (declared, mut reviewed) = (inputs.mesh, Reviewed::default());
     let paths = state.read(|state, store| DeployedPaths::load(declared, state, store))?;
-    let mut suspects = edits::find(declared, state, &paths);
-    let mut verdicts = standing_waits(inputs, state);
-    suspects.retain(|suspect| {
-        let mut records = verdicts.iter();
-        !records.any(|record| record.service == suspect.service && record.edit == suspect.edit)
-    });
+    let suspects = edits::find(declared, state, &paths, inputs.deploy.recovers);
+    let mut verdicts = Vec::new();
     let mut review = Review {
         inputs,
         state,
@@ -106,17 +102,6 @@ pub(in crate::push) fn review(
         reviewed.refusals.extend(refusals);
     }
     Ok(reviewed)
-}
-
-/// The waits that a recovery takes over. A lost machine has neither the files nor the former list or binding.
-fn standing_waits(inputs: &Inputs<'_>, state: &State) -> Vec<EditRecord> {
-    let records = state.deployments.data.edits.iter();
-    let standing = records.filter(|record| {
-        inputs.deploy.recovers
-            && record.waits()
-            && edits::outlasts_loss(inputs.mesh, &state.fleet, record)
-    });
-    standing.cloned().collect()
 }
 
 /// It has no message, because the wait is reported as a problem with data.
@@ -175,9 +160,12 @@ impl Review<'_, '_> {
             plan.borrow_mut()
                 .record(Description::Actions(actions.collect()));
         }
+        let is_dry_run = inputs.remote.data.assumption().is_some();
         let obstacle = match stored {
-            _ if inputs.remote.data.assumption().is_none() => self.inspect(suspect)?,
-            Some(verdict @ Verdict::Waits(_)) => return Ok(verdict),
+            Some(verdict @ Verdict::Waits(_)) if is_dry_run || self.outlasts_loss(suspect)? => {
+                return Ok(verdict);
+            }
+            _ if !is_dry_run => self.inspect(suspect)?,
             _ if suspect.is_known_loss => {
                 Some("only the former is known to have tables".to_owned())
             }
@@ -191,6 +179,33 @@ impl Review<'_, '_> {
         Ok(obstacle.map_or(Verdict::Harmless, |evidence| {
             Verdict::Waits(messages::wait(declaration, paths, suspect, &evidence))
         }))
+    }
+
+    /// Whether a wait stands because its data is lost. The recovery needs the deployed values.
+    fn outlasts_loss(&mut self, suspect: &Suspect) -> Result<bool, StoreError> {
+        let name = &suspect.service;
+        if !suspect.is_lost {
+            let places = suspect.sources.iter().map(|(place, _)| place);
+            for place in places.filter(|_| suspect.edit.concerns_version()) {
+                if self.ask(name, place, |control| control.is_bare(place))? == Ok(true) {
+                    return Ok(true);
+                }
+            }
+            return Ok(false);
+        }
+        if let (Edit::Database { to, .. }, Some(target)) = (&suspect.edit, &suspect.target)
+            && self.has_tables(&to.provider, target, &[to.item()])? == Ok(true)
+        {
+            return Ok(false);
+        }
+        if !self.inputs.deploy.recovers {
+            let text = format!(
+                "{name} has lost a machine or data while its edit waited; `grid restore --all DIRECTORY` recovers it"
+            );
+            self.inputs
+                .note_once(FindingKind::Data.warning(text).of(name));
+        }
+        Ok(true)
     }
 
     fn inspect(&mut self, suspect: &Suspect) -> Obstacle {

@@ -112,8 +112,15 @@ declare_shop 2-$edit 'db.database = "other"\npersist = ["uploads\/"]'
 grid 4 push --behind
 grid 0 backup --all "$B/waiting"
 rm -r "$B/machines/web"
+for _ in 1 2; do grid 4 push --all; done
 grid 0 restore --all "$B/waiting" --yes
+expect shop cat "$(binding web shop db)/database"
 says 'consumes.db.database = "shop"'
+shop_runs 1
+admin db1 'DROP DATABASE shop'
+rm -r "$B/machines/db1"
+for _ in 1 2; do grid 4 push --all; done
+grid 0 restore --all "$B/waiting" --yes
 shop_runs 1
 declare_shop 4 'db.database = "other"'
 grid 0 push --behind --accept-data shop
