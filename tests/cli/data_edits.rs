@@ -231,6 +231,20 @@ fn a_kept_version_keeps_a_path_that_is_still_empty() {
 }
 
 #[test]
+fn a_path_that_is_still_empty_stays_until_the_rollback_ends() {
+    let bench = deployed("['uploads/']");
+    bench.edit("['uploads/']", "['media/']");
+    bench.edit("'v2'", "'v3'");
+    bench.grid(&["rollback", "app"]).exits(0);
+    let push = || bench.grid(&["push", "--all"]).exits(0);
+    push().prints("until its rollback ends");
+    assert!(bench.path(&of_app("uploads")).is_symlink());
+    bench.edit("'v3'", "'v4'");
+    push();
+    assert!(!bench.path(&of_app("uploads")).is_symlink());
+}
+
+#[test]
 fn an_accepted_edit_is_not_questioned_again() {
     let bench = waiting();
     bench.edit("apply =", "test = ['false']\napply =");

@@ -90,6 +90,20 @@ pub(in crate::push) fn review(
         let providers = removed.iter().map(|name| refusal(name, Effect::Freezes));
         reviewed.refusals = versions.chain(providers).collect();
     }
+    // A rolled-back version may yet write to a path that is empty now.
+    for record in verdicts
+        .iter()
+        .filter(|one| one.verdict == Verdict::Harmless)
+    {
+        if let (Edit::Path { path, .. }, name) = (&record.edit, &record.service)
+            && stays_rolled_back(inputs, state, name)
+        {
+            let mesh = reviewed.mesh.get_or_insert_with(|| declared.clone());
+            edits::add_dropped_paths(mesh, [record].into_iter());
+            let text = format!("{path} of {name} stays in `persist` until its rollback ends");
+            inputs.note_once(FindingKind::Data.note(text).of(name));
+        }
+    }
     state.edit_data(|records| {
         records.edits = verdicts;
         tracking::end_unassigned_waits(declared, records);
@@ -102,6 +116,21 @@ pub(in crate::push) fn review(
         reviewed.refusals.extend(refusals);
     }
     Ok(reviewed)
+}
+
+/// Whether a plain push leaves the rollback of `name` in force.
+fn stays_rolled_back(inputs: &Inputs<'_>, state: &State, name: &ServiceName) -> bool {
+    let stored = state.deployments.services.get(name);
+    let stored = stored.filter(|one| one.rollback.is_some() && inputs.deploy.scope.is_everything());
+    let Some((service, stored)) = inputs.mesh.services.get(name).zip(stored) else {
+        return false;
+    };
+    let declaration = (inputs.mesh, &state.deployments.images);
+    let declared = inputs
+        .composer
+        .versions
+        .get(declaration, service, Some(stored));
+    declared.is_ok_and(|version| stored.applies_to(version.id))
 }
 
 /// It has no message, because the wait is reported as a problem with data.
