@@ -1,6 +1,6 @@
 //! Keeps the results of a push's inspections, so that it repeats them only for the databases that it may have changed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::data::Observations;
 use crate::delivery::{Outcome, Progress, SendRequest};
@@ -13,8 +13,8 @@ use crate::types::{NodeName, ServiceName};
 pub(super) struct CurrentObservations {
     /// The databases of each provider that were found in order at their place.
     providers: BTreeMap<ServiceName, (Place, Observations)>,
-    /// The providers whose last load has named the databases that it created.
-    reported: BTreeSet<(NodeName, ServiceName)>,
+    /// Whether the last load of each provider has named the databases that it created. One that fails names none.
+    reported: BTreeMap<(NodeName, ServiceName), bool>,
 }
 
 impl CurrentObservations {
@@ -41,12 +41,14 @@ impl CurrentObservations {
                 step,
                 service: Some(name),
             } if step == Step::Load.name() => {
-                self.reported.remove(&(node.clone(), name.clone()));
+                let previous = self.reported.insert((node.clone(), name.clone()), false);
+                self.providers
+                    .retain(|provider, _| provider != name || previous != Some(false));
             }
             Progress::Output { service, line } => {
                 if let Some(created) = Postgresql::created_databases(line) {
                     created.for_each(|database| self.forget(service, database));
-                    self.reported.insert((node.clone(), service.clone()));
+                    self.reported.insert((node.clone(), service.clone()), true);
                 }
             }
             _ => {}
@@ -65,10 +67,10 @@ impl CurrentObservations {
                 let service = services.get(name);
                 service.is_some_and(|service| service.bindings.contains_key(provider))
             };
-            let is_loaded = send.loaded.contains(provider);
+            let reported = self.reported.get(&(node.clone(), provider.clone()));
             send.removed.is_empty()
                 && (place.node != *node || send.applied.iter().all(is_consumer))
-                && (!is_loaded || self.reported.contains(&(node.clone(), provider.clone())))
+                && reported.copied().unwrap_or(!send.loaded.contains(provider))
         });
         for (name, service) in services {
             let held = (request.base.as_ref()).and_then(|base| base.services.get(name));
@@ -82,5 +84,40 @@ impl CurrentObservations {
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_later_report_does_not_cover_a_failed_load() {
+        let (node, db): (NodeName, ServiceName) = ("m".parse().unwrap(), "db".parse().unwrap());
+        let place = Place {
+            node: node.clone(),
+            address: "m".into(),
+            root: "/srv".parse().unwrap(),
+            server: None,
+            former_name: None,
+        };
+        let load = Progress::Step {
+            step: Step::Load.name().into(),
+            service: Some(db.clone()),
+        };
+        let report = Progress::Output {
+            service: db.clone(),
+            line: "created databases: []".into(),
+        };
+        let mut known = CurrentObservations::default();
+        known.keep(&db, &place, Observations::new());
+        for progress in [&load, &report, &load] {
+            known.observe(&node, progress);
+        }
+        assert!(known.providers.contains_key(&db));
+        for progress in [&load, &report] {
+            known.observe(&node, progress);
+        }
+        assert!(known.providers.is_empty());
     }
 }
