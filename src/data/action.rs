@@ -225,6 +225,8 @@ pub(crate) struct Call<'a> {
     pub number: u64,
     /// Whether a dump comes from the same mesh, provider and database.
     pub is_same: bool,
+    /// Whether an inspection may add the descriptions of databases.
+    pub describes: bool,
     /// The persistent directory that contains the path to load, if that path is not persistent itself.
     pub parent: Option<&'a str>,
     /// The place of the path to load in the input, if the input is a directory above that path.
@@ -245,6 +247,7 @@ impl<'a> Call<'a> {
             tag: "",
             number: 0,
             is_same: true,
+            describes: false,
             parent: None,
             subpath: None,
             excluded: &[],

@@ -78,10 +78,8 @@ impl DataControl<'_> {
         }
         let places = inventory.items_by_place();
         for (place, items) in places.iter().filter(|(place, _)| is_selected(&place.node)) {
-            let checked = self.refuse_snapshot(inventory, place);
-            match checked.and_then(|()| self.inspect(place, items)) {
-                Ok(found) => self.survey_place(inventory, place, &found, will_stop, &mut survey),
-                Err(cause) => survey.failures.push(cause),
+            if let Err(cause) = self.survey_place(inventory, place, items, will_stop, &mut survey) {
+                survey.failures.push(cause);
             }
         }
         Ok(survey)
@@ -120,10 +118,17 @@ impl DataControl<'_> {
         &self,
         inventory: &Inventory<'_>,
         place: &Place,
-        found: &Observations,
+        items: &[Item],
         will_stop: bool,
         survey: &mut Survey,
-    ) {
+    ) -> Result<()> {
+        self.refuse_snapshot(inventory, place)?;
+        let call = Call {
+            describes: true,
+            ..Call::new(Action::Inspect, place, items)
+        };
+        let answer = self.ask(call)?;
+        let found = &self.observations(call, &answer)?;
         self.note_empty_databases(inventory, place, found);
         let mut live = Vec::new();
         for copy in inventory
@@ -148,9 +153,16 @@ impl DataControl<'_> {
                 }
             }
         }
-        let items: Vec<_> = live.iter().map(|(dataset, _)| &dataset.item).collect();
-        let descriptions = self.describe(place, &items, will_stop);
-        for ((dataset, is_empty), described) in live.into_iter().zip(descriptions) {
+        let items = live.iter().map(|(dataset, _)| &dataset.item);
+        let items: Vec<_> = items
+            .filter(|item| description_in(&answer, item).is_none())
+            .collect();
+        let mut others = self.describe(place, &items, will_stop).into_iter();
+        for (dataset, is_empty) in live {
+            let described = match description_in(&answer, &dataset.item) {
+                Some(description) => Ok((description.to_owned(), Defects::new())),
+                None => others.next().unwrap_or_else(|| Ok(Default::default())),
+            };
             match described
                 .and_then(|found| self.source(inventory, place, dataset, is_empty, found))
             {
@@ -158,6 +170,7 @@ impl DataControl<'_> {
                 Err(cause) => survey.failures.push(cause),
             }
         }
+        Ok(())
     }
 
     /// `found` has one answer for all paths together.
@@ -366,6 +379,12 @@ impl<W: Write> Outputs for Dumps<'_, W> {
             io::Error::other("a dump failed")
         })
     }
+}
+
+/// The description of `item`, if the `answer` of an inspection has it. Such a database has no defect.
+fn description_in<'a>(answer: &'a str, item: &Item) -> Option<&'a str> {
+    let start = format!("described {} ", item.database()?);
+    answer.lines().find_map(|line| line.strip_prefix(&start))
 }
 
 fn require_live(copy: &LiveCopy, dataset: &Dataset, found: &Observations) -> Result<()> {

@@ -247,7 +247,12 @@ impl DataControl<'_> {
 
     pub fn inspect(&self, place: &Place, items: &[Item]) -> Result<Observations> {
         let call = Call::new(Action::Inspect, place, items);
-        let answer = self.ask(call)?;
+        self.observations(call, &self.ask(call)?)
+    }
+
+    /// Reads the `answer` to an inspection.
+    pub(super) fn observations(&self, call: Call<'_>, answer: &str) -> Result<Observations> {
+        let Call { place, items, .. } = call;
         let found: Observations = answer
             .lines()
             .filter_map(|line| parse_observation(place, line))

@@ -272,6 +272,7 @@ fn add_server_actions(
         ("service", request.service.name.as_str()),
         ("number", &request.call.number.to_string()),
         ("is_same", flag(request.call.is_same)),
+        ("describes", flag(request.call.describes)),
         ("is_forced", flag(request.is_forced)),
     ];
     let connection = provides.connection(request.service.admin_endpoint(server.clone()));

@@ -42,6 +42,15 @@ says 'backed up and verified shop on db1'
 cp "$B/mesh.toml" "$MESH/mesh.toml"
 seen "an unpushed edit hid no database from a backup, and the archive passed its rehearsal"
 
+if [ "$KIND" = postgresql ]; then
+  as shop "CREATE FUNCTION same(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN n; END';
+    CREATE INDEX ON orders (same(n)); ALTER FUNCTION same VOLATILE"
+  grid 4 backup db "$B/defective.age"
+  says 'is no longer IMMUTABLE'
+  as shop 'DROP INDEX orders_same_idx; DROP FUNCTION same'
+  seen "a backup named the index that would not restore"
+fi
+
 order shop 10
 grid 0 rotate db/shop
 grid 0 push --behind

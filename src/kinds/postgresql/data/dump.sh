@@ -3,10 +3,20 @@
 
 # Prints the facts that a dump lacks, as JSON in hexadecimal. Older archives have only the first five keys.
 on_describe() {
-	answer=$(sql_in "$(copy_name "$copy")" "$describe_database; $find_problems
-		$test_generated_columns") || return
+	answer=$(sql_in "$(copy_name "$copy")" "$describe_database; $find_problems;
+		\\set ON_ERROR_STOP off
+		$list_name_tests \\gexec
+		$list_generation_tests \\gexec") || return
 	printf '%s\n' "$answer" | sed -n '2,21s/^/grid-problem: /p' >&2
 	printf '%s\n' "$answer" | sed -n 1p
+}
+
+# The statements that describe a database within its inspection, which spares it a session. They print nothing, and so
+# leave it to `on_describe`, if it has a problem, needs a test of its rows, or is slow.
+print_description() {
+	printf '%s\n' '\set ON_ERROR_STOP off' "SET statement_timeout = '1s';" \
+		"SELECT 'described', :'db', * FROM ($describe_database) description WHERE NOT EXISTS ($find_problems)
+		AND NOT EXISTS ($list_name_tests) AND NOT EXISTS ($list_generation_tests);" '\set ON_ERROR_STOP on'
 }
 
 # The server's own pg_dump writes an archive that the programs of any such server can read.
@@ -77,43 +87,43 @@ SELECT encode(convert_to(json_build_object(
 FROM pg_database d, to_jsonb(d) j WHERE datname = current_database()"
 
 # These queries call none of the database's functions, and read rows only for the rare types that name an object.
-# A table on which that query cannot be planned must not prevent the dump.
 find_problems="
 SELECT format('the extension pg_cron in %s installs only in the database that cron.database_name names, '
-	'and grid loads a copy under another name', :'db') FROM pg_extension WHERE extname = 'pg_cron';
-
+	'and grid loads a copy under another name', :'db') FROM pg_extension WHERE extname = 'pg_cron'
+UNION ALL
 SELECT format('the subscription %I in %s is left out, since only a superuser can dump it', subname, :'db')
-FROM $subscriptions AND NOT current_setting('is_superuser')::bool;
-
-$running_subscriptions AND current_database() = :'old';
-
+FROM $subscriptions AND NOT current_setting('is_superuser')::bool
+UNION ALL
+$running_subscriptions AND current_database() = :'old'
+UNION ALL
 SELECT format('%s in %s is left out, since pg_dump skips the schema pg_catalog',
 	pg_describe_object(o.tableoid, o.oid, 0), :'db')
 FROM (SELECT tableoid, oid, pronamespace FROM pg_proc UNION ALL SELECT tableoid, oid, oprnamespace FROM pg_operator
 	UNION ALL SELECT tableoid, oid, cfgnamespace FROM pg_ts_config
 	UNION ALL SELECT tableoid, oid, dictnamespace FROM pg_ts_dict) o
 WHERE o.oid >= 16384 AND pronamespace = 'pg_catalog'::regnamespace AND $outside_extensions
-	AND EXISTS (SELECT FROM pg_depend WHERE (refclassid, refobjid) = (o.tableoid, o.oid));
-
+	AND EXISTS (SELECT FROM pg_depend WHERE (refclassid, refobjid) = (o.tableoid, o.oid))
+UNION ALL
 SELECT format('the language %I in %s is dumped without its handler, which is in pg_catalog', lanname, :'db')
 FROM pg_language o JOIN pg_proc p ON p.oid = lanplcallfoid
-WHERE pronamespace = 'pg_catalog'::regnamespace AND $outside_extensions;
-
+WHERE pronamespace = 'pg_catalog'::regnamespace AND $outside_extensions
+UNION ALL
 SELECT DISTINCT format('%s in %s cannot be created again, since the function %s is no longer IMMUTABLE',
 	pg_describe_object(classid, objid, objsubid), :'db', p.oid::regprocedure)
 FROM pg_depend JOIN pg_proc p ON (refclassid, refobjid) = (p.tableoid, p.oid) JOIN pg_language l ON l.oid = prolang
 WHERE provolatile <> 'i' AND lanname <> 'sql' AND (classid, objid) IN (
 	SELECT 'pg_class'::regclass::oid, indexrelid FROM pg_index WHERE indisvalid
 	UNION ALL SELECT d.tableoid, d.oid FROM pg_attrdef d JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum)
-	WHERE attgenerated <> '');
-
+	WHERE attgenerated <> '')
+UNION ALL
 SELECT format('the column %s.%I in %s allows NULL, but a copy would inherit NOT NULL from %s',
 	inhrelid::regclass, child.attname, :'db', inhparent::regclass)
 FROM pg_inherits JOIN pg_attribute parent ON parent.attrelid = inhparent
 JOIN pg_attribute child ON (child.attrelid, child.attname) = (inhrelid, parent.attname)
-WHERE parent.attnotnull AND NOT child.attnotnull AND child.attnum > 0 AND :SERVER_VERSION_NUM < 180000;
+WHERE parent.attnotnull AND NOT child.attnotnull AND child.attnum > 0 AND :SERVER_VERSION_NUM < 180000"
 
-\\set ON_ERROR_STOP off
+# A table on which such a test cannot be planned must not prevent the dump.
+list_name_tests="
 SELECT format('SELECT %L FROM ONLY %s t WHERE t.%I::oid IN (%s) LIMIT 1',
 	format('the column %s.%I in %s names %s, which a restore cannot look up', o.oid::regclass, attname, :'db', kind),
 	o.oid::regclass, attname, unresolved)
@@ -121,11 +131,11 @@ FROM pg_attribute JOIN (VALUES
 	('regclass'::regtype, 'an index', 'SELECT indexrelid FROM pg_index WHERE indexrelid >= 16384'),
 	('regproc', 'an overloaded function', 'SELECT oid FROM pg_proc WHERE to_regproc(oid::regproc::text) IS NULL'),
 	('regoper', 'an overloaded operator', 'SELECT oid FROM pg_operator WHERE to_regoper(oid::regoper::text) IS NULL')
-) types (type, kind, unresolved) ON type = atttypid, $relations AND o.oid = attrelid AND relkind = 'r' \\gexec"
+) types (type, kind, unresolved) ON type = atttypid, $relations AND o.oid = attrelid AND relkind = 'r'"
 
 # A restore computes a generated column again, and no row loads if its function now fails. The function runs as the
 # table's owner, who cannot become the administrator again inside SECURITY DEFINER, and its transaction is rolled back.
-test_generated_columns="
+list_generation_tests="
 SELECT 'BEGIN',
 	format('CREATE FUNCTION pg_temp.compute() RETURNS SETOF text SECURITY DEFINER SET search_path = %s
 		LANGUAGE plpgsql AS %L', path, format('BEGIN EXECUTE %L; EXCEPTION WHEN insufficient_privilege THEN NULL;
@@ -138,4 +148,4 @@ SELECT 'BEGIN',
 FROM pg_attrdef JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum),
 	(SELECT string_agg(quote_ident(nspname), ', ' ORDER BY n.oid) AS path FROM pg_namespace n WHERE $user_schema) schemas,
 	$relations AND o.oid = attrelid AND relkind = 'r' AND attgenerated = 's' AND EXISTS (
-		SELECT FROM regexp_matches(adbin::text, 'funcid ([0-9]+)', 'g') id WHERE id[1]::oid >= 16384) \\gexec"
+		SELECT FROM regexp_matches(adbin::text, 'funcid ([0-9]+)', 'g') id WHERE id[1]::oid >= 16384)"

@@ -35,8 +35,9 @@ print_content() {
 	position=$((position + 1))
 	print_selection
 	printf '%s\n' "\\if :exists_$position" '\connect :"db"' "$session_settings" \
-		"SELECT 'found', :'db', :'origin_$position', ($has_content);" \
-		'\else' "SELECT 'found', :'db', :'origin_$position', 0;" '\endif'
+		"SELECT 'found', :'db', :'origin_$position', ($has_content);"
+	[ -z "${describes-}" ] || print_description
+	printf '%s\n' '\else' "SELECT 'found', :'db', :'origin_$position', 0;" '\endif'
 }
 on_inspect() {
 	found=$(sql "$origin_sql") || return
