@@ -171,16 +171,17 @@ pub(crate) fn probe(
 /// The properties of each unit, by its name.
 type Properties<'a> = BTreeMap<&'a str, BTreeMap<&'a str, &'a str>>;
 
-/// Parses the output of `systemctl show`, which has a paragraph for each unit.
+/// Parses the output of `systemctl show`, which has a paragraph for each unit. A later one may amend it.
 fn properties(lines: &[String]) -> Properties<'_> {
-    let paragraphs = lines.split(String::is_empty).filter_map(|lines| {
-        let unit: BTreeMap<_, _> = lines
-            .iter()
-            .filter_map(|line| line.split_once('='))
-            .collect();
-        Some((*unit.get("Id")?, unit))
-    });
-    paragraphs.collect()
+    let mut units = Properties::new();
+    for paragraph in lines.split(String::is_empty) {
+        let pairs = paragraph.iter().filter_map(|line| line.split_once('='));
+        let unit: BTreeMap<_, _> = pairs.collect();
+        if let Some(&id) = unit.get("Id") {
+            units.entry(id).or_default().extend(unit);
+        }
+    }
+    units
 }
 
 /// A generated service unit.

@@ -1,28 +1,30 @@
 # shellcheck shell=sh disable=SC2154
-# Prints a paragraph of properties for each unit whose file starts with $prefix.
+# Prints a paragraph of properties for each unit whose file starts with $prefix, and a further one for each job.
 export TZ=UTC LC_ALL=C
-show_units() {
-	systemctl show --property Id,Type,ActiveState,SubState,NRestarts,Result \
-		--property ExecMainStartTimestamp,ExecMainExitTimestamp "$@"
+print_overdue() {
+	[ "$(systemctl show --value --property SubState "$unit")" = start ] || return 0
+	started=$(systemctl show --value --property ExecMainStartTimestamp "$unit")
+	calendar=$(sed -n 's/^OnCalendar=//p' "$timer" | head -n 1)
+	next=$(unset TZ && systemd-analyze calendar --base-time "$started" -- "$calendar" |
+		sed -n 's/^ *\(Next elapse\|(in UTC)\): //p' | tail -n 1)
+	[ -z "$next" ] || [ "$next" = never ] || [ "$(date -d "$next" +%s)" -ge "$(date +%s)" ] || echo Overdue=yes
 }
+# systemd forgets a job's result at a reboot. The messages are "Failed with result" and "Deactivated successfully".
+print_last_result() {
+	journalctl --quiet --lines 1 --output export "UNIT=$unit" \
+		MESSAGE_ID=d9b373ed55a64feb8242e02dbe79a49c MESSAGE_ID=7ad2d189f7e94e70a38c781354912448 2>/dev/null
+}
+
 set --
-for file in "$prefix"*; do
-	unit=${file##*/} timer=${file%.service}.timer
-	# Only a job needs more than its properties, so the other units share one call.
-	[ -f "$timer" ] || { set -- "$@" "$unit" && continue; }
-	state=$(show_units "$unit") || exit
-	printf '%s\n' "$state"
-	if printf '%s\n' "$state" | grep -qx SubState=start; then
-		started=$(printf '%s\n' "$state" | sed -n 's/^ExecMainStartTimestamp=//p')
-		next=$(unset TZ && systemd-analyze calendar --base-time "$started" -- "$(sed -n 's/^OnCalendar=//p' "$timer" | head -n 1)" |
-			sed -n 's/^ *\(Next elapse\|(in UTC)\): //p' | tail -n 1)
-		[ -z "$next" ] || [ "$next" = never ] || [ "$(date -d "$next" +%s)" -ge "$(date +%s)" ] || echo Overdue=yes
-	fi
-	# systemd forgets a job's result at a reboot. The messages are "Failed with result" and "Deactivated successfully".
-	if [ "$timer" != "$file" ]; then
-		journalctl --quiet --lines 1 --output export "UNIT=$unit" MESSAGE_ID=d9b373ed55a64feb8242e02dbe79a49c MESSAGE_ID=7ad2d189f7e94e70a38c781354912448 2>/dev/null |
-			sed -n 's/^UNIT_RESULT=/JournalResult=/p; s/^__REALTIME_TIMESTAMP=/JournalTime=/p'
-	fi
-	echo
-done
-[ $# = 0 ] || show_units "$@"
+for file in "$prefix"*; do set -- "$@" "${file##*/}"; done
+states=$(systemctl show --property Id,Type,ActiveState,SubState,NRestarts,Result \
+	--property ExecMainStartTimestamp,ExecMainExitTimestamp "$@") || exit
+printf '%s\n' "$states"
+for unit; do
+	timer=${prefix%/*}/${unit%.service}.timer
+	[ -f "$timer" ] || continue
+	echo "Id=$unit"
+	case $states in *SubState=start*) print_overdue ;; esac
+	print_last_result
+done | sed -n 's/^Id=/\n&/p; /^Overdue=/p; s/^UNIT_RESULT=/JournalResult=/p; s/^__REALTIME_TIMESTAMP=/JournalTime=/p'
+echo

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154
-# Follows processes.sh. Prints the machine's time, and then a second paragraph for each unit, with its figures.
+# Follows processes.sh, whose arguments are the units. Prints the machine's time, and then the figures of each unit.
 
 # A container's processes are not in the control group of its unit. These lines replace those of the unit.
 print_container() {
@@ -13,15 +13,9 @@ print_container() {
 	sed -n 's/^usage_usec \(.*\)/CPUUsageNSec=\1000/p' "/sys/fs/cgroup/$group/cpu.stat"
 }
 echo "figures $(date +%s)"
-properties=Id,MemoryCurrent,CPUUsageNSec,NextElapseUSecRealtime
-set --
-for file in "$prefix"*; do
+systemctl show --property Id,MemoryCurrent,CPUUsageNSec,NextElapseUSecRealtime "$@" || exit
+grep -ls '^Environment=GRID_CONTAINER=' "$prefix"* | while read -r file; do
 	unit=${file##*/}
-	if grep -qs '^Environment=GRID_CONTAINER=' "$file"; then
-		systemctl show --property $properties "$unit" && print_container "${unit%.service}" 2>/dev/null
-		echo
-	else
-		set -- "$@" "$unit"
-	fi
+	printf '\nId=%s\n' "$unit"
+	print_container "${unit%.service}" 2>/dev/null </dev/null
 done
-[ $# = 0 ] || systemctl show --property $properties "$@"

@@ -121,15 +121,10 @@ fn all_units(mesh: &MeshName, release: &Release) -> Vec<(Unit, bool)> {
 }
 
 fn parse(node: &NodeName, units: Vec<(Unit, bool)>, answer: &str) -> Vec<ListedProcess> {
-    let (states, figures) = answer.split_once("\nfigures ").unwrap_or_default();
-    let (now, figures) = figures.split_once('\n').unwrap_or_default();
-    let [states, figures] =
-        [states, figures].map(|text| text.lines().map(str::to_owned).collect::<Vec<_>>());
-    let mut shown = properties(&states);
-    for (unit, figures) in properties(&figures) {
-        shown.entry(unit).or_default().extend(figures);
-    }
-    let listed = |(unit, is_stopped)| listed(node, unit, is_stopped, &shown, now.parse().ok());
+    let lines: Vec<_> = answer.lines().map(str::to_owned).collect();
+    let now = (lines.iter()).find_map(|line| line.strip_prefix("figures ")?.parse().ok());
+    let shown = properties(&lines);
+    let listed = |(unit, is_stopped)| listed(node, unit, is_stopped, &shown, now);
     units.into_iter().filter_map(listed).collect()
 }
 
