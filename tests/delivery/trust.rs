@@ -58,6 +58,21 @@ fn the_key_of_a_machine_behind_another_proxy_is_not_replaced() {
 }
 
 #[test]
+fn a_proxy_in_a_match_block_tells_machines_apart_too() {
+    require!("root", "sshd", "busybox");
+    let (live, test) = (Sshd::start(), Sshd::start());
+    let config = host("live.invalid", &live, "") + &host("test.invalid", &test, "");
+    let bench = bench(&config.replace("Host ", "Match originalhost "));
+    trust(&bench, "", "box", &live).exits(0);
+    trust(&bench, "", "box", &live).exits(0);
+    let trusted = bench.read("known_hosts");
+    trust(&bench, "staging", "box", &test)
+        .exits(4)
+        .prints("box of the base declaration");
+    assert_eq!(bench.read("known_hosts"), trusted);
+}
+
+#[test]
 fn a_reinstalled_machine_that_environments_share_gets_its_new_key() {
     require!("root", "sshd", "busybox");
     let sshd = Sshd::start();

@@ -1,6 +1,7 @@
 //! Resolves a machine's connection parameters. The declaration takes precedence over ssh_config.
 
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use nix::unistd::{Uid, User};
 
@@ -8,11 +9,28 @@ use super::algorithms::Algorithms;
 use super::config_files::ConfigFiles;
 use super::credentials;
 use super::route::Route;
-use super::setting::{HostSettings, Setting};
+use super::setting::{HostSettings, Proxy, Setting};
 use crate::delivery::courier::Target;
 use crate::delivery::error::DeliveryError;
+use crate::delivery::openssh::OpenSsh;
 use crate::delivery::settings::{CourierSettings, within};
 use crate::mesh::Node;
+
+/// The machine and the proxy that the system's `ssh` would choose, which also evaluates `Match`. It has no credentials.
+pub(super) fn effective_route(target: &Target, system: &OpenSsh) -> Option<Route> {
+    let deadline = Instant::now() + system.settings.timeout;
+    let effective = system.effective_config(&target.node, deadline)?;
+    let jump = effective.get("proxyjump").and_then(Proxy::jump);
+    Some(Route {
+        name: target.node.host().to_owned(),
+        host: effective.get("hostname")?.to_owned(),
+        port: effective.get("port")?.parse().ok()?,
+        user: effective.get("user")?.to_owned(),
+        alias: effective.get("hostkeyalias").map(str::to_owned),
+        proxy: jump.or_else(|| Proxy::command(effective.get("proxycommand")?)),
+        ..Route::default()
+    })
+}
 
 /// The route to `target`. An invalid value is an error, because ignoring it could select a different machine.
 pub(super) fn route(
@@ -25,17 +43,6 @@ pub(super) fn route(
     if let Some(feature) = config.unsupported(node.host(), &host_name(node, &host_settings)?) {
         return Err(DeliveryError::Unsupported { feature });
     }
-    partial_route(target, config, settings)
-}
-
-/// Ignores the settings that only the system's `ssh` supports. To connect, use [`route`], which refuses them.
-pub(super) fn partial_route(
-    target: &Target,
-    config: &ConfigFiles,
-    settings: &CourierSettings,
-) -> Result<Route, DeliveryError> {
-    let node = &target.node;
-    let host_settings = config.of(node.host());
     let family = host_settings
         .of("addressfamily")
         .map(Setting::word)

@@ -5,6 +5,7 @@ use super::config_files::ConfigFiles;
 use super::route::Route;
 use super::setting::Proxy;
 use crate::delivery::courier::Target;
+use crate::delivery::openssh::OpenSsh;
 use crate::delivery::settings::CourierSettings;
 
 pub(crate) struct HostIdentity {
@@ -17,9 +18,11 @@ impl HostIdentity {
     /// Ignores unreadable SSH files, which a connection reports.
     pub(crate) fn read(target: &Target, settings: &CourierSettings) -> Self {
         let files = ConfigFiles::read(settings.home.as_deref());
-        let route = files
-            .and_then(|files| config::partial_route(target, &files, settings))
-            .ok();
+        let route = files.and_then(|files| config::route(target, &files, settings));
+        let route = route.ok().or_else(|| {
+            let settings = settings.clone();
+            config::effective_route(target, &OpenSsh { settings })
+        });
         Self {
             known_as: route.as_ref().map(Route::known_as),
             proxy: route.as_ref().and_then(expanded_proxy),

@@ -44,7 +44,6 @@ pub use self::keyscan::{HostKey, host_keys};
 use self::passphrase::Passphrases;
 pub(super) use self::passphrase::{MAX_ATTEMPTS, PROMPT_TIMEOUT};
 use self::route::Route;
-use self::setting::Proxy;
 use super::courier::Target;
 use super::error::DeliveryError;
 use super::link::{Courier, Link, MAX_STDERR_READS, append_stderr};
@@ -126,16 +125,9 @@ impl Ssh {
     /// The first hop towards `target`; `None` for a direct connection. `system` evaluates unsupported configurations.
     pub(super) fn first_hop(&self, target: &Target, system: &OpenSsh) -> Option<FirstHop> {
         let config = self.config().ok()?;
-        let proxy = match config::route(target, config, &self.settings) {
-            Ok(route) => route.proxy,
-            Err(_) => {
-                let deadline = Instant::now() + self.settings.timeout;
-                let effective = system.effective_config(&target.node, deadline)?;
-                let jump = effective.get("proxyjump").and_then(Proxy::jump);
-                jump.or_else(|| Proxy::command(effective.get("proxycommand")?))
-            }
-        };
-        Some(proxy::first_hop(proxy?, config))
+        let route = config::route(target, config, &self.settings).ok();
+        let route = route.or_else(|| config::effective_route(target, system))?;
+        Some(proxy::first_hop(route.proxy?, config))
     }
 
     /// Connects, verifies the host key and authenticates. The returned deadline excludes time spent at prompts.
