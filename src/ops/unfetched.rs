@@ -15,7 +15,9 @@ use crate::mesh::{
     EmptySubmodule, FileContent, Loaded, SITE_SERVICE, fetch_submodule_command, lfs,
 };
 use crate::push::refusals::{Effect, Refusal};
+use crate::push::versions::Catalog;
 use crate::state::manifest::FileEntry;
+use crate::state::version::{Destination, Origin, Version, VersionFile};
 use crate::store::{State, Store, StoreError};
 use crate::types::{Digest, FindingKind, NodeName, ServiceName};
 
@@ -30,6 +32,22 @@ pub(crate) struct Unfetched<'a> {
 struct Pointer<'a> {
     path: &'a Utf8Path,
     digest: Digest,
+}
+
+/// The files of a service that a gap must not take away.
+#[derive(Clone, Copy)]
+struct Deployed<'s> {
+    state: &'s State,
+    today: Date,
+    /// The version that ran last, if no machine has the service now, as during a recovery.
+    last: Option<&'s Version>,
+}
+
+struct DeployedFile<'s> {
+    node: &'s NodeName,
+    destination: &'s str,
+    sha256: Digest,
+    size: u64,
 }
 
 /// The consequence of a gap for a service, with the remedy.
@@ -116,11 +134,22 @@ impl<'a> Unfetched<'a> {
         let assigned = mesh.services.values();
         let assigned = assigned.filter(|service| !service.nodes.is_empty());
         let site = mesh.site_service().map(|(_, name)| name);
-        let mut refusals = Vec::new();
+        let (mut refusals, mut catalog) = (Vec::new(), None);
         for name in assigned.map(|service| &service.name).chain(&site) {
+            let mut last = None;
+            if state.fleet.values().all(|one| one.holds(name).is_none()) {
+                let catalog = match &catalog {
+                    Some(catalog) => catalog,
+                    None => &*catalog.insert(Catalog::load(store, state)?),
+                };
+                let entry = catalog.entries(name).iter().rfind(|one| !one.is_undone);
+                last = Catalog::versions(store, entry)?.into_values().next();
+            }
+            let last = last.as_ref();
+            let deployed = Deployed { state, today, last };
             let loss = self
-                .replaced_file(store, name.as_str(), state, today)?
-                .or_else(|| self.deleted_file(name, state, today))
+                .replaced_file(store, name.as_str(), deployed)?
+                .or_else(|| self.deleted_file(name, deployed))
                 .or_else(|| self.ended_rollback(name.as_str(), state))
                 .or_else(|| self.new_gap_in_context(name, state));
             refusals.extend(loss.map(|Loss { cause, remedy }| Refusal {
@@ -139,8 +168,7 @@ impl<'a> Unfetched<'a> {
         &self,
         store: &mut dyn Store,
         name: &str,
-        state: &State,
-        today: Date,
+        deployed: Deployed<'_>,
     ) -> Result<Option<Loss>, StoreError> {
         let pointers = self.pointers.get(name);
         if pointers.is_none() && !self.loaded.empty_submodules.contains_key(name) {
@@ -150,12 +178,13 @@ impl<'a> Unfetched<'a> {
         let declared: HashSet<_> = files
             .flat_map(|service| service.files.iter().map(|file| file.path.text()))
             .collect();
-        for (node, destination, file) in self.deployed_files(name, state, today) {
+        for file in self.deployed_files(name, deployed) {
+            let (node, destination) = (file.node, file.destination);
             if let Some(submodule) = self.submodule_at(name, destination, &declared) {
                 return Ok(Some(deletion(node, destination, submodule)));
             }
             if let Some(pointer) = pointers.and_then(|pointers| pointers.get(destination))
-                && !is_pointer(store, file, pointer)?
+                && !is_pointer(store, &file, pointer)?
             {
                 let cause = format!(
                     "{} is a Git LFS pointer, and would replace {destination} on {node}",
@@ -198,16 +227,25 @@ impl<'a> Unfetched<'a> {
         })
     }
 
-    /// The service's files on the machines that the push may send to, each with its destination.
-    fn deployed_files<'s>(
-        &self,
-        name: &str,
-        state: &'s State,
-        today: Date,
-    ) -> Vec<(&'s NodeName, &'s str, &'s FileEntry)> {
+    /// The service's files on the machines that the push may send to, or else the sources of its last version.
+    fn deployed_files<'s>(&'s self, name: &str, deployed: Deployed<'s>) -> Vec<DeployedFile<'s>> {
+        let Deployed { state, today, last } = deployed;
         let declared = self.loaded.mesh.services.get(name);
         let former_names = declared.map_or(&[][..], |service| &service.renamed_from);
         let mut files = Vec::new();
+        if let Some((version, node)) = last.zip(declared.and_then(|one| one.nodes.first())) {
+            for file in &version.definition.files {
+                if let Origin::Source { sha256, size, .. } = file.content {
+                    let destination = stored_destination(file);
+                    files.push(DeployedFile {
+                        node,
+                        destination,
+                        sha256,
+                        size,
+                    });
+                }
+            }
+        }
         for (node, machine) in &state.fleet {
             let declared = self.loaded.mesh.nodes.get(node);
             if declared.is_some_and(|declared| declared.hold_in_force(today).is_some()) {
@@ -217,10 +255,14 @@ impl<'a> Unfetched<'a> {
             let attempted = attempt.flat_map(|attempt| &attempt.manifest.services);
             for (service, held) in machine.services().chain(attempted) {
                 if service.as_str() == name || former_names.contains(service) {
-                    let entries = held.files.iter();
-                    files.extend(
-                        entries.filter_map(|file| Some((node, destination(service, file)?, file))),
-                    );
+                    files.extend(held.files.iter().filter_map(|file| {
+                        Some(DeployedFile {
+                            node,
+                            destination: destination(service, file)?,
+                            sha256: file.sha256,
+                            size: file.size,
+                        })
+                    }));
                 }
             }
         }
@@ -264,10 +306,17 @@ fn destination<'a>(service: &ServiceName, file: &'a FileEntry) -> Option<&'a str
     Some(mounted.filter(|path| path.starts_with('/')).unwrap_or(path))
 }
 
+fn stored_destination(file: &VersionFile) -> &str {
+    match &file.path {
+        Destination::Release(path) => path.as_str(),
+        Destination::Absolute(path) => path.as_str(),
+    }
+}
+
 /// Whether the deployed file is a pointer already, so that nothing is lost.
 fn is_pointer(
     store: &mut dyn Store,
-    deployed: &FileEntry,
+    deployed: &DeployedFile<'_>,
     new: &Pointer<'_>,
 ) -> Result<bool, StoreError> {
     Ok(deployed.sha256 == new.digest

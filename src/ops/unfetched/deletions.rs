@@ -3,15 +3,13 @@
 use std::collections::{BTreeMap, HashSet};
 
 use camino::{Utf8Path, Utf8PathBuf};
-use jiff::civil::Date;
 use walkdir::WalkDir;
 
-use super::{Loss, Unfetched};
+use super::{Deployed, Loss, Unfetched, stored_destination};
 use crate::compose::parts::is_generated;
 use crate::git;
 use crate::mesh::{Gap, SourceDirectory, fetch_submodule_command};
 use crate::ops::text::{quoted, short_list};
-use crate::state::version::Destination;
 use crate::store::State;
 use crate::types::ServiceName;
 
@@ -23,12 +21,7 @@ type Deletions<'a> = BTreeMap<Utf8PathBuf, &'a Utf8Path>;
 
 impl Unfetched<'_> {
     /// The first gap of a sparse checkout, or of a submodule that is not initialised, in which deployed files lie.
-    pub(super) fn deleted_file(
-        &self,
-        name: &ServiceName,
-        state: &State,
-        today: Date,
-    ) -> Option<Loss> {
+    pub(super) fn deleted_file(&self, name: &ServiceName, deployed: Deployed<'_>) -> Option<Loss> {
         let sources = self.loaded.source_directories.get(name)?;
         sources.iter().find_map(|source| {
             let root = self.directory.join(&source.path);
@@ -37,7 +30,7 @@ impl Unfetched<'_> {
             if gaps.is_empty() {
                 return None;
             }
-            let deletions = self.deletions(name, (source, &root), state, today);
+            let deletions = self.deletions(name, (source, &root), deployed);
             gaps.iter().find_map(|gap| match gap {
                 Gap::Sparse(directory) => sparse_loss(directory, &deletions),
                 Gap::Submodule(path) => self.submodule_loss((source, sources), path, &deletions),
@@ -47,20 +40,19 @@ impl Unfetched<'_> {
 
     /// The deployed files that `source` would deliver if they existed.
     fn deletions<'s>(
-        &self,
+        &'s self,
         name: &ServiceName,
         (source, root): (&SourceDirectory, &Utf8Path),
-        state: &'s State,
-        today: Date,
+        deployed: Deployed<'s>,
     ) -> Deletions<'s> {
         let service = self.loaded.mesh.services.get(name).into_iter();
         let files = service.flat_map(|service| &service.files);
         let mut seen: HashSet<&str> = files.map(|file| file.path.text()).collect();
         let mut is_excluded = source.excludes();
-        let deployed = self.deployed_files(name.as_str(), state, today).into_iter();
-        deployed
-            .map(|(_, destination, _)| destination)
-            .chain(withdrawn_files(name, state))
+        let files = self.deployed_files(name.as_str(), deployed).into_iter();
+        files
+            .map(|file| file.destination)
+            .chain(withdrawn_files(name, deployed.state))
             // A push that deletes nothing must not ask git about the generated files.
             .filter(|destination| seen.insert(destination) && !is_generated(name, destination))
             .filter_map(|destination| {
@@ -121,10 +113,7 @@ fn withdrawn_files<'s>(
     let files = version
         .into_iter()
         .flat_map(|version| &version.definition.files);
-    files.map(|file| match &file.path {
-        Destination::Release(path) => path.as_str(),
-        Destination::Absolute(path) => path.as_str(),
-    })
+    files.map(stored_destination)
 }
 
 pub(super) fn disable_sparse_command(directory: &Utf8Path) -> String {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::refusals::Refusal;
+use super::refusals::{Effect, Refusal};
 use super::{Keeping, KeptService};
 use crate::compose::replacements::domains::route_of;
 use crate::data::edits::add_dropped_paths;
@@ -54,11 +54,13 @@ pub(super) fn of(keeping: &Keeping<'_>, state: &State) -> Mesh {
     mesh
 }
 
-/// Whether a recovery starts the stored version of a service that only waits for an edit of data.
+/// Whether a recovery starts the stored version of a service that only waits for an edit of data or for a fetch.
 fn is_recovered(keeping: &Keeping<'_>, name: &ServiceName, kept: &KeptService) -> bool {
     let refusals = keeping.refusals.iter();
-    let is_wait =
-        |refusal: &Refusal| matches!(refusal.kind, FindingKind::Data | FindingKind::General);
+    let is_wait = |refusal: &Refusal| {
+        matches!(refusal.kind, FindingKind::Data | FindingKind::General)
+            || refusal.effect == Effect::KeepsVersionWithCompanions
+    };
     keeping.recovers
         && !kept.candidates.is_empty()
         && refusals.clone().any(is_wait)

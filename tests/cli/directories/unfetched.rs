@@ -205,10 +205,33 @@ fn an_empty_submodule_does_not_keep_a_revoked_account_open() {
         bench.grid(&["push", "--behind"]).exits(0).prints("-app");
         assert!(!bench.path(DEPLOYED).exists());
 
-        bench.file("app/lib/src/code", "library");
         bench.grid(&["issue", "db/app"]).exits(0);
+        bench.grid(&["push", "--behind"]).exits(4).prints(FETCH);
+        bench.file("app/lib/src/code", "library");
         bench.grid(&["push", "--behind"]).exits(0);
         assert_eq!(bench.read(&format!("{DEPLOYED}/main")), "v1");
+    }
+}
+
+#[test]
+fn a_recovery_from_an_incomplete_checkout_starts_the_stored_version() {
+    for (policy, has_pointer) in [("", false), ("rollout = { waves = [1] }", true)] {
+        let bench = after_emptying(&format!("{APP}\npersist = ['data/']\n{policy}"));
+        if has_pointer {
+            bench.file("app/lib/src/code", &pointer('a'));
+        }
+        bench.file(&format!("{DEPLOYED}/data/order"), "paid");
+        bench.grid(&["backup", "--all", "backups"]).exits(0);
+        fs::remove_dir_all(bench.path("m")).unwrap();
+        let recovery = bench.grid(&["restore", "--all", "backups", "--yes"]);
+        recovery.exits(4).prints("app keeps its deployed version");
+        let deployed = |path| bench.read(&format!("{DEPLOYED}/{path}"));
+        assert_eq!(
+            ["lib/src/code", "data/order"].map(deployed),
+            ["library", "paid"]
+        );
+        bench.file("app/lib/src/code", "library");
+        bench.grid(&["push", "m"]).exits(0);
     }
 }
 
