@@ -205,13 +205,19 @@ impl<'a> StoredState<'a> {
     pub fn commit_catalog(
         &mut self,
         catalog: Catalog,
-        mut changes: Vec<Change>,
+        changes: Vec<Change>,
     ) -> Result<(), StoreError> {
+        let changes = self.set_catalog(catalog, changes);
+        self.commit(changes)
+    }
+
+    /// Adds the catalog's contents to `changes`, which the next commit must include.
+    pub fn set_catalog(&mut self, catalog: Catalog, mut changes: Vec<Change>) -> Vec<Change> {
         if let Some(chunks) = catalog.save(&mut changes) {
             self.state.edit().deployments.catalog.clone_from(&chunks);
             self.deployment_update.catalog = Some(chunks);
         }
-        self.commit(changes)
+        changes
     }
 
     /// Replaces a drain, or removes it if it has no balancer. The next commit includes the change.

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Bench, Seen};
+use crate::support::{Bench, Seen, all_current, kill_a_push_of_cygnus};
 
 const POLICIES: [&str; 2] = ["", "rollout = { waves = [1] }"];
 
@@ -264,6 +264,22 @@ fn a_rollback_lasts_under_the_last_pushed_version_and_the_operators() {
             }
         }
     }
+}
+
+#[test]
+fn a_rollback_withdraws_the_version_of_a_killed_push() {
+    let bench = all_current();
+    let deployed = || bench.read("machines/cygnus/grid/current/services/notice/notice.txt");
+    bench.file("notice.txt", "second");
+    grid(&bench, "push cygnus").exits(0);
+    bench.file("notice.txt", "third");
+    kill_a_push_of_cygnus(&bench);
+    bench.file("notice.txt", "edited");
+    grid(&bench, "rollback notice").exits(0);
+    assert_eq!(deployed(), "second");
+    bench.file("notice.txt", "third");
+    grid(&bench, "push cygnus").exits(0);
+    assert_eq!(deployed(), "second");
 }
 
 #[test]

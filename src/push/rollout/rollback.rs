@@ -184,7 +184,7 @@ pub(crate) fn has_previous_version(
     name: &ServiceName,
 ) -> Result<bool, StoreError> {
     let catalog = Catalog::load(store, state)?;
-    Ok(previous(catalog.entries(name), state.deployments.services.get(name)).is_some())
+    Ok(previous(&catalog, name, state).is_some())
 }
 
 /// The `named` services and their followers, leaders first.
@@ -226,13 +226,12 @@ impl RollbackBatch<'_> {
 
     /// The version of push `to`, or else the previous one.
     fn entry(&self, name: &ServiceName, to: Option<u64>) -> Result<CatalogEntry, RollbackError> {
-        let entries = self.catalog.entries(name);
         let entry = match to {
             Some(push) => self
                 .catalog
                 .deployed_at(name, push)
                 .filter(|_| push < self.next_push()),
-            None => previous(entries, self.state.deployments.services.get(name)),
+            None => previous(&self.catalog, name, &self.state),
         };
         entry.cloned().ok_or_else(|| self.not_kept(name, to))
     }
@@ -448,13 +447,14 @@ impl RollbackBatch<'_> {
 
 /// The newest entry before the version that was last pushed, except those that a rollback undid.
 fn previous<'a>(
-    entries: &'a [CatalogEntry],
-    stored: Option<&Deployment>,
+    catalog: &'a Catalog,
+    name: &ServiceName,
+    state: &State,
 ) -> Option<&'a CatalogEntry> {
-    let current = entries.last().filter(|entry| entry.until.is_none());
+    let (entries, stored) = (catalog.entries(name), state.deployments.services.get(name));
     let last_pushed = stored
         .map(|stored| stored.target)
-        .or(current.map(|entry| entry.id));
+        .or(catalog.last_pushed(name, None));
     let before = stored
         .and_then(|stored| stored.rollback)
         .map_or(u64::MAX, |rollback| rollback.to);

@@ -19,6 +19,7 @@ use crate::push::report::event::{Event, SendReason};
 use crate::push::rollout::migrations::observe_migration;
 use crate::push::run::Run;
 use crate::push::traffic::{BatchHook, batch_hook};
+use crate::push::versions::announce_versions;
 use crate::state::bundle::Content;
 use crate::state::location::Location;
 use crate::state::sent::Attempt;
@@ -109,9 +110,13 @@ impl Run<'_> {
             requests.push(request);
         }
         if !batch.is_verification {
+            let mut catalog = Vec::new();
+            if self.progress.sent.is_empty() && !self.inputs.remote.machines.is_dry_run() {
+                catalog = announce_versions(self.inputs, &mut self.state)?;
+            }
             // Contents come first, so that no stored attempt lacks its files.
-            self.state
-                .commit_in_batches(stored_contents(&requests).chain(attempts))?;
+            let contents = catalog.into_iter().chain(stored_contents(&requests));
+            self.state.commit_in_batches(contents.chain(attempts))?;
         }
 
         let Some(hook) = hook else {

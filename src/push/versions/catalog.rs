@@ -19,7 +19,7 @@ const MAX_ENTRIES: usize = 50;
 pub(crate) struct Catalog {
     /// Oldest first.
     services: BTreeMap<ServiceName, Vec<CatalogEntry>>,
-    /// The last pushed version of each service, if that has reached no machine.
+    /// The last pushed version of each service, unless a push has ended with it on a machine.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     undelivered: BTreeMap<ServiceName, Digest>,
     #[serde(skip)]

@@ -10,4 +10,4 @@ pub use catalog::retained_contents;
 pub(crate) use catalog::{Catalog, CatalogEntry};
 pub(super) use files::{load_large_files, store_files};
 pub(super) use limit::SizeLimit;
-pub(super) use record::record_versions;
+pub(super) use record::{announce_versions, record_versions};

@@ -1,4 +1,4 @@
-//! Records the versions of services without a deploy policy, at the end of a push.
+//! Records the versions of services without a deploy policy, at the end of a push and before its first send.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,8 +15,49 @@ use crate::push::restarts;
 use crate::push::stored_state::StoredState;
 use crate::push::survey::Survey;
 use crate::state::version::Version;
-use crate::store::StoreError;
+use crate::store::{Change, State, StoreError};
 use crate::types::{FindingKind, NodeName, ServiceName};
+
+/// Notes the new versions as last pushed, so that a rollback after a killed push withdraws the right ones.
+/// Returns the contents that the next commit must include.
+pub(in crate::push) fn announce_versions(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+) -> Result<Vec<Change>, StoreError> {
+    let mut declared = declared_versions(inputs, state);
+    if !inputs.deploy.keeps_all_versions || declared.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut catalog = state.catalog()?;
+    declared.retain(|(service, _)| !catalog.entries(&service.name).is_empty());
+    let differing = declared.iter().filter_map(|(service, version)| {
+        let current = catalog.current(&service.name);
+        current.filter(|entry| entry.id != version.id)
+    });
+    let previous = Catalog::versions(state.store, differing)?;
+    for (service, version) in &declared {
+        let is_same = |old| is_equivalent(inputs.mesh, service, old, version);
+        let is_current = catalog.current(&service.name).is_some_and(|entry| {
+            entry.id == version.id || previous.get(&entry.id).is_some_and(is_same)
+        });
+        catalog.set_undelivered(&service.name, (!is_current).then_some(version.id));
+    }
+    Ok(state.set_catalog(catalog, Vec::new()))
+}
+
+/// The versions that the push takes from the checkout, for the services without a stored deployment.
+fn declared_versions<'a>(inputs: &Inputs<'a>, state: &State) -> Vec<(&'a Service, Arc<Version>)> {
+    let declaration = (inputs.mesh, &state.deployments.images);
+    let services = inputs.mesh.services.values();
+    services
+        .filter(|service| !state.deployments.services.contains_key(&service.name))
+        .filter(|service| !inputs.keeping.keeps(&service.name))
+        .filter_map(|service| {
+            let version = inputs.composer.versions.get(declaration, service, None);
+            Some((service, version.ok()?))
+        })
+        .collect()
+}
 
 /// Adds each declared version that at least one machine runs to the catalog.
 pub(in crate::push) fn record_versions(
@@ -37,22 +78,7 @@ pub(in crate::push) fn record_versions(
     };
     let mut catalog = state.catalog()?;
     catalog.retain(|name| mesh.services.contains_key(name) || inputs.keeping.keeps(name));
-    let declared: Vec<(&Service, Arc<Version>)> = mesh
-        .services
-        .values()
-        .filter(|service| !state.deployments.services.contains_key(&service.name))
-        .filter(|service| !inputs.keeping.keeps(&service.name))
-        .filter_map(|service| {
-            Some((
-                service,
-                inputs
-                    .composer
-                    .versions
-                    .get((mesh, &state.deployments.images), service, None)
-                    .ok()?,
-            ))
-        })
-        .collect();
+    let declared = declared_versions(inputs, state);
     let limit = |version: &Version| SizeLimit::of(version, false, inputs.hooks.has_small_store);
     let differing = declared.iter().filter_map(|(service, version)| {
         catalog
