@@ -171,6 +171,27 @@ fn a_revocation_removes_its_service() {
 }
 
 #[test]
+fn a_restart_from_a_checkout_without_a_revoked_service_keeps_its_rollback() {
+    let bench = deployed("");
+    write(&bench, "app1 side2");
+    for command in [
+        "push --all",
+        "rollback side",
+        "revoke db/side --yes",
+        "push --keep-versions",
+    ] {
+        grid(&bench, command).exits(0);
+    }
+    let whole = bench.read("mesh.toml");
+    bench.file("mesh.toml", whole.split("[services.side]").next().unwrap());
+    grid(&bench, "restart app").exits(0);
+    bench.file("mesh.toml", &whole);
+    grid(&bench, "issue db/side").exits(0);
+    grid(&bench, "push --behind").exits(0);
+    assert_eq!(running(&bench), "app1 side1");
+}
+
+#[test]
 fn a_service_that_cannot_take_its_account_fails_the_push() {
     let bench = deployed("");
     let leaked = password(&bench, "side");

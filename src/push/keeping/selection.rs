@@ -107,11 +107,17 @@ impl<'a> Selection<'a> {
         }
     }
 
-    /// The declared services, and those that a push would remove.
+    /// The declared services, and those that a push would remove from a machine or from the store.
     fn all(&self) -> BTreeSet<ServiceName> {
         let machines = self.state.fleet.values();
         let deployed = machines.flat_map(|machine| machine.declarable());
-        deployed.chain(self.services.keys()).cloned().collect()
+        let stored = self.state.deployments.services.keys();
+        let stored = stored.chain(self.catalog.services());
+        deployed
+            .chain(stored)
+            .chain(self.services.keys())
+            .cloned()
+            .collect()
     }
 
     /// The refused services with their routes, and the services that they were to replace.

@@ -71,6 +71,10 @@ impl Catalog {
         Ok(versions)
     }
 
+    pub fn services(&self) -> impl Iterator<Item = &ServiceName> {
+        self.services.keys()
+    }
+
     pub fn entries(&self, service: &ServiceName) -> &[CatalogEntry] {
         self.services.get(service).map_or(&[], Vec::as_slice)
     }
