@@ -312,6 +312,19 @@ fn a_freeze_lets_a_revocation_and_a_recovery_through() {
         .into_iter()
         .filter_map(|(_, held)| held.grants);
     assert!(grants.next().unwrap().is_empty());
+    let issue = |mesh: &Mesh, store: &mut MemoryStore, _: &Arc<dyn Sources>| {
+        let mut provisions = store.load().unwrap().provisions;
+        let (id, _) = provisions.iter().next().unwrap();
+        provisions.issue(mesh, &id, Era(1), &mut SystemRandom);
+        let provision = provisions.get(&id.provider, &id.consumer).unwrap().clone();
+        store.commit(&[Change::Provision(id, provision)]).unwrap();
+    };
+    assert!(!shop.run(Targets::Behind, DeployOptions::default(), issue));
+    assert_eq!(shop.holders_of(b"app 2"), "");
+    assert_eq!(shop.closed_routes(), "a/app-web b/app-web");
+    shop.edit("app 2", "app 1");
+    assert!(shop.push(), "{}", shop.output);
+    assert_eq!(shop.holders_of(b"app 1"), "a/app");
 
     let mut shop = frozen();
     let recovery = DeployOptions {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::refusals::{Effect, Refusal};
-use crate::compose::{Composer, World, replacements};
+use crate::compose::{Composer, World, is_equivalent, replacements};
 use crate::mesh::Mesh;
 use crate::push::DeployOptions;
 use crate::push::isolation::changes::Comparison;
@@ -45,7 +45,7 @@ pub(super) fn refusals(
     Ok(refusals)
 }
 
-/// Whether a machine runs another version than the push would deliver. `kept` are those that it may run.
+/// Whether the push would deliver another version than a machine runs, or last ran. `kept` are those that it may run.
 fn would_change(
     composer: &Composer,
     world: &World<'_>,
@@ -72,6 +72,11 @@ fn would_change(
     let stored = world.deployments.services.get(name);
     if stored.is_some_and(|stored| stored.rollback.is_some() && stored.target == target.id) {
         return false;
+    }
+    // A revocation has removed the service, or its machines are lost.
+    if instances.clone().next().is_none() {
+        let differs = |old: &Arc<Version>| !is_equivalent(world.mesh, service, old, &target);
+        return !kept.is_empty() && kept.iter().all(differs);
     }
     instances.any(|(node, held)| {
         let running = comparison(node).running(service, held, Some(&target), kept);
