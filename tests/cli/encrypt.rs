@@ -124,31 +124,64 @@ fn a_rollback_that_waits_for_the_key_fails_and_names_it() {
         .prints("`encrypt = false`");
 }
 
-#[test]
-fn a_recovery_works_once_the_named_key_is_set() {
+/// `app` has a file, and a connection in clear that no key accepts.
+fn exposed() -> Bench {
     let bench = crate::support::one_service(
         "consumes.db.test_login = false\npersist = ['uploads/']\n\
          [nodes.n]\ncourier = 'local'\nroot = 'n'\naddress = 'data.invalid'\n[services.db]\nnode = 'n'\n\
          provides = { kind = 'custom', port = 1, template = 'list', load = ['true'], check = ['true'] }",
     );
-    let (upload, key) = (
-        "m/current/services/app/uploads/photo",
-        "[mesh]\nencrypt = false",
-    );
+    let key = "[mesh]\nencrypt = false";
     bench.file("list", "");
     bench.edit("[mesh]", key);
     bench.grid(&["push", "--all"]).exits(0);
-    bench.file(upload, "mine");
+    bench.file(UPLOAD, "mine");
     bench.edit(key, "[mesh]");
-    bench.grid(&["backup", "--all", "backups"]).exits(0);
-    for lost in ["m", "n", ".grid"] {
-        std::fs::remove_dir_all(bench.path(lost)).unwrap();
+    bench
+}
+
+const UPLOAD: &str = "m/current/services/app/uploads/photo";
+const DEPLOYED: &str = "traffic crosses public addresses in clear: app to db";
+
+#[test]
+fn a_recovery_starts_the_deployed_connection_and_no_new_one() {
+    for (lost, has_edits) in [
+        (&["m", "n"][..], false),
+        (&["m", "n", ".grid"], false),
+        (&["m", "n"], true),
+    ] {
+        let bench = exposed();
+        bench.grid(&["backup", "--all", "backups"]).exits(0);
+        for directory in lost {
+            std::fs::remove_dir_all(bench.path(directory)).unwrap();
+        }
+        if has_edits {
+            bench.edit("persist =", "consumes.more.test_login = false\npersist =");
+            bench.edit(
+                "[services.db]",
+                "[services.new]\nnode = 'm'\nconsumes.db.test_login = false\n[services.more]\nnode = 'n'\n\
+                 provides = { kind = 'custom', port = 2, template = 'list', load = ['true'], check = ['true'] }\n\
+                 [services.db]",
+            );
+        }
+        let recovery = bench.grid(&["restore", "--all", "backups", "--yes"]);
+        recovery.exits(if has_edits { 4 } else { 0 });
+        assert_eq!(bench.read(UPLOAD), "mine");
+        bench.grid(&["push", "--all"]).exits(4).prints(DEPLOYED);
+        for refused in ["new", "app/bindings/more"] {
+            assert!(!bench.path("m/current/services").join(refused).exists());
+        }
     }
-    let recover = || bench.grid(&["restore", "--all", "backups", "--yes"]);
-    recover().exits(4).prints("`encrypt = false`");
-    bench.edit("[mesh]", key);
-    recover().exits(0);
-    assert_eq!(bench.read(upload), "mine");
+}
+
+#[test]
+fn a_deployed_connection_returns_after_a_revocation() {
+    let bench = exposed();
+    bench.grid(&["revoke", "db/app", "--yes"]).exits(0);
+    bench.grid(&["push", "--keep-versions"]).exits(0);
+    bench.grid(&["issue", "db/app"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(4).prints(DEPLOYED);
+    assert_eq!(bench.read(UPLOAD), "mine");
 }
 
 #[test]

@@ -146,3 +146,21 @@ fn a_refused_queue_stops_neither_a_new_account_nor_a_rollback() {
         ["v1", "1"]
     );
 }
+
+#[test]
+fn a_consumer_returns_to_its_shared_queue_after_a_revocation() {
+    let bench = crate::support::one_service(
+        "consumes.queue = { client = 'rq', test_login = false }\nfiles = [{ path = 'version', content = 'v1' }]\n\
+         [services.blog]\nnode = 'm'\nconsumes.queue = { client = 'rq', test_login = false }\n\
+         [services.queue]\nnode = 'm'\n\
+         provides = { kind = 'redis', host = '127.0.0.1', port = 1, via = ['true'], shared = true }",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit(", shared = true", "");
+    bench.grid(&["revoke", "queue/app", "--yes"]).exits(0);
+    bench.grid(&["push", "--keep-versions"]).exits(0);
+    bench.grid(&["issue", "queue/app"]).exits(0);
+    bench.edit("'v1'", "'v2'");
+    bench.grid(&["push", "--all"]).exits(4).prints(SHARED);
+    assert_eq!(bench.read("m/current/services/app/version"), "v2");
+}

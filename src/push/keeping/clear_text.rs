@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::absent::Absent;
 use super::refusals::{Effect, Refusal};
 use crate::compose::World;
 use crate::mesh::links::Link;
@@ -12,12 +13,12 @@ use crate::store::{Store, StoreError};
 use crate::types::text::short_list;
 use crate::types::{Digest, FindingKind, ServiceName};
 
-pub(super) fn find(world: &World<'_>) -> Vec<Refusal> {
+pub(super) fn find(world: &World<'_>, absent: &Absent) -> Vec<Refusal> {
     let mesh = world.mesh;
     let mut found: Vec<((&ServiceName, Effect), BTreeSet<String>)> = Vec::new();
     for_each_connection(mesh, |link, from, to| {
         let text = format!("{} to {} ({})", link.client.name, link.server, to.host());
-        let verdict = judge(world, link, from, to);
+        let verdict = judge(world, absent, link, from, to);
         match found.iter_mut().find(|(other, _)| *other == verdict) {
             Some((_, texts)) => _ = texts.insert(text),
             None => found.push((verdict, [text].into())),
@@ -52,7 +53,7 @@ pub(super) fn former_hosts(
     let mut told = BTreeMap::<&ServiceName, Digest>::new();
     let mut exposed = BTreeSet::<&ServiceName>::new();
     for_each_connection(world.mesh, |link, from, to| {
-        match judge(world, link, from, to) {
+        match judge(world, &Absent::default(), link, from, to) {
             (_, Effect::Freezes) => {
                 told.extend(told_host(world, link, from).map(|host| (link.server, host)))
             }
@@ -113,6 +114,7 @@ fn for_each_connection<'a>(mesh: &'a Mesh, mut visit: impl FnMut(&Link<'a>, &Nod
 /// The service whose change brings the connection, or the client of one that is deployed.
 fn judge<'a>(
     world: &World<'_>,
+    absent: &Absent,
     link: &Link<'a>,
     from: &Node,
     to: &Node,
@@ -121,11 +123,15 @@ fn judge<'a>(
     let has_server = instance(world, to, server).is_some();
     let held = instance(world, from, client);
     if !link.has_binding {
-        return match (has_server, held) {
+        let has_client = held.is_some() || absent.contains(client);
+        return match (has_server || absent.contains(server), has_client) {
             (false, _) => (server, Effect::KeepsVersion),
-            (true, None) => (client, Effect::KeepsVersion),
-            (true, Some(_)) => (client, Effect::Delivers),
+            (true, false) => (client, Effect::KeepsVersion),
+            (true, true) => (client, Effect::Delivers),
         };
+    }
+    if held.is_none() && absent.has_consumed(client, server) {
+        return (client, Effect::Delivers);
     }
     let Some(held) = held.filter(|held| held.bindings.contains_key(server)) else {
         return (client, Effect::KeepsVersion);

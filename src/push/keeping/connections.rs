@@ -2,6 +2,7 @@
 //!
 //! They are no part of a version. Left in, they would freeze their service, and so stop its rollbacks and new accounts.
 
+use super::absent::Absent;
 use super::refusals::{Effect, Refusal};
 use super::{clear_text, deployed_mesh, shared_redis};
 use crate::compose::World;
@@ -45,8 +46,10 @@ pub(in crate::push) fn withhold(
 }
 
 fn find(world: &World<'_>) -> Vec<Refusal> {
-    let mut refusals = clear_text::find(world);
-    refusals.extend(shared_redis::shared_queues(world, false));
+    // An absent service has no deployed value to keep.
+    let absent = Absent::default();
+    let mut refusals = clear_text::find(world, &absent);
+    refusals.extend(shared_redis::shared_queues(world, false, &absent));
     refusals.retain(|refusal| refusal.effect != Effect::Delivers);
     refusals
 }

@@ -1,14 +1,14 @@
 //! Refuses the versions in which the declaration itself shows a fault.
 
 use super::refusals::{Effect, Refusal};
-use crate::compose::{Composer, World};
+use crate::compose::World;
 use crate::mesh::Mesh;
 use crate::mesh::faults::{self, Fault};
 use crate::push::DeployOptions;
 use crate::types::FindingKind;
 
 /// A recovery must start the services that ran before.
-pub(super) fn in_versions(_: &Composer, world: &World<'_>, deploy: &DeployOptions) -> Vec<Refusal> {
+pub(super) fn in_versions(world: &World<'_>, deploy: &DeployOptions) -> Vec<Refusal> {
     if deploy.recovers {
         return Vec::new();
     }

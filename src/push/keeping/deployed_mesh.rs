@@ -54,14 +54,18 @@ pub(super) fn of(keeping: &Keeping<'_>, state: &State) -> Mesh {
     mesh
 }
 
-/// Whether a recovery starts the stored version of a service that only waits for an edit of data or for a fetch.
+/// Whether the push starts the stored version of a lost or revoked service whose change only waits.
 fn is_recovered(keeping: &Keeping<'_>, name: &ServiceName, kept: &KeptService) -> bool {
     let refusals = keeping.refusals.iter();
     let is_wait = |refusal: &Refusal| {
+        // A provider may be refused for its new machine.
+        let service = keeping.declared.services.get(&refusal.service);
+        let provides = service.is_some_and(|service| service.provides.is_some());
         matches!(refusal.kind, FindingKind::Data | FindingKind::General)
             || refusal.effect == Effect::KeepsVersionWithCompanions
+            || (refusal.effect == Effect::KeepsVersion && !provides)
     };
-    keeping.recovers
+    keeping.brings_back(name)
         && !kept.candidates.is_empty()
         && refusals.clone().any(is_wait)
         && refusals

@@ -2,12 +2,12 @@
 
 use super::declared_faults::refusal;
 use super::refusals::{Effect, Refusal};
-use crate::compose::{Composer, World};
+use crate::compose::World;
 use crate::mesh::{Mesh, Provides, SecretSource, Service, faults};
 use crate::push::DeployOptions;
 use crate::types::{FindingKind, is_loopback};
 
-pub(super) fn refusals(_: &Composer, world: &World<'_>, deploy: &DeployOptions) -> Vec<Refusal> {
+pub(super) fn refusals(world: &World<'_>, deploy: &DeployOptions) -> Vec<Refusal> {
     let mesh = world.mesh;
     let Some(environment) = mesh.unnamed_environment.as_ref() else {
         return Vec::new();

@@ -3,6 +3,7 @@
 //! The push then works from a copy of the declaration in which those services are as deployed. So the other rules
 //! neither start nor move them, and still give them current accounts and secrets.
 
+mod absent;
 mod clear_text;
 pub(super) mod connections;
 mod declared_faults;
@@ -22,6 +23,7 @@ mod shared_redis;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use self::absent::Absent;
 use self::refusals::{Effect, Refusal};
 use self::selection::Selection;
 use super::DeployOptions;
@@ -84,6 +86,7 @@ pub(super) struct Keeping<'a> {
     deployed: Option<Mesh>,
     scope: Scope,
     recovers: bool,
+    absent: Absent,
     /// The declared services among them.
     services: BTreeMap<ServiceName, KeptService>,
     /// The services that stay as their machines have acknowledged them. They need not be declared.
@@ -121,6 +124,7 @@ impl<'a> Keeping<'a> {
             deployed: None,
             scope: Scope::Everything,
             recovers: false,
+            absent: Absent::default(),
             services: BTreeMap::new(),
             frozen: BTreeSet::new(),
             refusals: Vec::new(),
@@ -136,10 +140,12 @@ impl<'a> Keeping<'a> {
     ) -> Result<Self, StoreError> {
         let composer = Composer::new(mesh, Arc::clone(sources));
         let frozen = frozen_versions::refusals(&composer, mesh, deploy, state)?;
+        let absent = Absent::load(mesh, deploy.recovers, state)?;
         let mut keeping = Self {
             scope: deploy.scope.clone(),
             recovers: deploy.recovers,
-            refusals: refusals::find(&composer, &state.world(mesh), deploy, frozen),
+            refusals: refusals::find(&composer, &state.world(mesh), (deploy, &absent), frozen),
+            absent,
             ..Self::nothing(mesh)
         };
         let mut effects = keeping.refusals.iter().map(|refusal| refusal.effect);
@@ -161,6 +167,11 @@ impl<'a> Keeping<'a> {
 
     pub fn keeps(&self, name: &ServiceName) -> bool {
         self.services.contains_key(name) || self.frozen.contains(name)
+    }
+
+    /// Whether the push may start a stored version on machines that lack the service.
+    fn brings_back(&self, name: &ServiceName) -> bool {
+        self.recovers || (self.scope.is_everything() && self.absent.contains(name))
     }
 
     /// Whether no machine may get another version of the service.

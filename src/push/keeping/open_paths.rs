@@ -1,19 +1,20 @@
 //! Refuses the route of paths that the access rules of their parent do not cover.
 
+use super::absent::Absent;
 use super::refusals::{Effect, Refusal};
 use crate::compose::World;
 use crate::mesh::Service;
 use crate::state::steps::GUARDED_MARKER;
 use crate::types::FindingKind;
 
-pub(super) fn find(world: &World<'_>) -> Vec<Refusal> {
+pub(super) fn find(world: &World<'_>, absent: &Absent) -> Vec<Refusal> {
     let services = world.mesh.services.values();
     services
-        .filter_map(|service| refusal(world, service))
+        .filter_map(|service| refusal(world, absent, service))
         .collect()
 }
 
-fn refusal(world: &World<'_>, service: &Service) -> Option<Refusal> {
+fn refusal(world: &World<'_>, absent: &Absent, service: &Service) -> Option<Refusal> {
     let route = service
         .route
         .as_ref()
@@ -21,11 +22,13 @@ fn refusal(world: &World<'_>, service: &Service) -> Option<Refusal> {
     let (name, under) = (&service.name, route.under.as_ref()?);
     let machines = world.mesh.nodes.keys().map(|node| world.machine(node));
     let mut deployed = machines.filter_map(|machine| machine.holds(name));
-    let (effect, result) = if deployed.any(|held| held.command(name, GUARDED_MARKER).is_none()) {
-        (Effect::Delivers, "every visitor reaches")
-    } else {
-        (Effect::Freezes, "no push delivers this route of")
-    };
+    let is_lost = absent.contains(name) && deployed.clone().next().is_none();
+    let (effect, result) =
+        if is_lost || deployed.any(|held| held.command(name, GUARDED_MARKER).is_none()) {
+            (Effect::Delivers, "every visitor reaches")
+        } else {
+            (Effect::Freezes, "no push delivers this route of")
+        };
     Some(Refusal {
         service: name.clone(),
         effect,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::absent::Absent;
 use super::{clear_text, document_root, open_paths, open_ports, shared_redis};
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::sources::Sources;
@@ -11,30 +12,30 @@ use crate::push::DeployOptions;
 use crate::types::{Finding, FindingKind, ServiceName, Severity};
 
 /// A rule reads the whole declaration and the stored state, before any machine is contacted.
-type Rule = fn(&Composer, &World<'_>, &DeployOptions) -> Vec<Refusal>;
+type Rule = fn(&Composer, &World<'_>, &DeployOptions, &Absent) -> Vec<Refusal>;
 
 const RULES: &[Rule] = &[
     // An incomplete checkout, which the caller has found.
-    |_, _, deploy| deploy.refusals.clone(),
-    super::first_loads::refusals,
-    super::declared_faults::in_versions,
-    |_, world, _| clear_text::find(world),
-    |_, world, _| open_ports::find(world),
-    |_, world, deploy| shared_redis::shared_queues(world, deploy.recovers),
-    |composer, world, _| document_root::find(composer, world),
-    |_, world, _| open_paths::find(world),
+    |_, _, deploy, _| deploy.refusals.clone(),
+    |_, world, deploy, _| super::first_loads::refusals(world, deploy),
+    |_, world, deploy, _| super::declared_faults::in_versions(world, deploy),
+    |_, world, _, absent| clear_text::find(world, absent),
+    |_, world, _, _| open_ports::find(world),
+    |_, world, deploy, absent| shared_redis::shared_queues(world, deploy.recovers, absent),
+    |composer, world, _, _| document_root::find(composer, world),
+    |_, world, _, absent| open_paths::find(world, absent),
 ];
 
 /// The refusals that the declaration alone shows, for `grid check`.
 pub(crate) fn of_declaration(mesh: &Mesh, sources: Arc<dyn Sources>) -> Vec<Refusal> {
-    let (provisions, fleet) = Default::default();
+    let (provisions, fleet, absent) = Default::default();
     let world = World::new(mesh, &provisions, &fleet);
     [
         super::declared_faults::all(mesh),
-        clear_text::find(&world),
-        shared_redis::shared_queues(&world, false),
+        clear_text::find(&world, &absent),
+        shared_redis::shared_queues(&world, false, &absent),
         document_root::find(&Composer::new(mesh, sources), &world),
-        open_paths::find(&world),
+        open_paths::find(&world, &absent),
     ]
     .concat()
 }
@@ -74,7 +75,7 @@ impl Refusal {
 pub(super) fn find(
     composer: &Composer,
     world: &World<'_>,
-    deploy: &DeployOptions,
+    (deploy, absent): (&DeployOptions, &Absent),
     frozen: Vec<Refusal>,
 ) -> Vec<Refusal> {
     if deploy.scope.restarted().is_some() {
@@ -82,7 +83,7 @@ pub(super) fn find(
     }
     let mut refusals: Vec<_> = RULES
         .iter()
-        .flat_map(|rule| rule(composer, world, deploy))
+        .flat_map(|rule| rule(composer, world, deploy, absent))
         .chain(frozen)
         .collect();
     refusals.retain(|refusal| {

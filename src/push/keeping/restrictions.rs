@@ -173,7 +173,7 @@ impl Machine<'_> {
             // The machine was reinstalled.
             None if kept.holders.contains(node) && kept.returns_to.is_some() => Ok(None),
             // Rule 6 gives the pinned version its marker, without which its rollout counts as unfinished.
-            None if self.keeping.recovers
+            None if self.keeping.brings_back(name)
                 && deployment.is_some_and(|one| one.stable == Some(one.target)) =>
             {
                 Ok(None)
@@ -185,7 +185,7 @@ impl Machine<'_> {
                 let version = stored.find(|version| Some(version.id) == id);
                 // The first push of a recovery has forgotten the lost releases.
                 let version = version
-                    .filter(|_| self.keeping.recovers || kept.holders.contains(node))
+                    .filter(|_| self.keeping.brings_back(name) || kept.holders.contains(node))
                     .cloned();
                 Ok(Some(
                     version.map_or(Restriction::Frozen, Restriction::HeldVersion),

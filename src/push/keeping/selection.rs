@@ -96,7 +96,7 @@ impl<'a> Selection<'a> {
                     .cloned();
             } else if keeping.scope.restarted().is_some() {
                 kept.returns_to = None;
-            } else if keeping.recovers
+            } else if keeping.brings_back(&name)
                 && kept.holders.is_empty()
                 && !self.state.deployments.services.contains_key(&name)
             {

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use super::absent::Absent;
 use super::refusals::{Effect, Refusal};
 use crate::compose::World;
 use crate::compose::sources::source_paths;
@@ -47,7 +48,7 @@ fn consumers<'a>(
 }
 
 /// A recovery may have lost the store, which knew that the queue was shared already.
-pub(super) fn shared_queues(world: &World<'_>, recovers: bool) -> Vec<Refusal> {
+pub(super) fn shared_queues(world: &World<'_>, recovers: bool, absent: &Absent) -> Vec<Refusal> {
     if recovers {
         return Vec::new();
     }
@@ -57,7 +58,12 @@ pub(super) fn shared_queues(world: &World<'_>, recovers: bool) -> Vec<Refusal> {
         let provider = &provider.name;
         let users = consumers(world.mesh, provider).filter_map(|(service, wants)| {
             let queue = queue_of(wants)?;
-            Some((service, queue, effect_on(world, service, provider, queue)))
+            let effect = if absent.has_consumed(&service.name, provider) {
+                Effect::Delivers
+            } else {
+                effect_on(world, service, provider, queue)
+            };
+            Some((service, queue, effect))
         });
         let mut users: Vec<_> = users.collect();
         // A queue belongs to the application that has it already.
@@ -95,7 +101,7 @@ pub(super) fn shared_queues(world: &World<'_>, recovers: bool) -> Vec<Refusal> {
 
 /// Gives each consumer that an edit would move into another application's queue its deployed options in `mesh`.
 pub(super) fn keep_queues(world: &World<'_>, mesh: &mut Mesh) {
-    for refusal in shared_queues(world, false) {
+    for refusal in shared_queues(world, false, &Absent::default()) {
         let service = mesh.services.get_mut(&refusal.service);
         let Some(service) = service.filter(|_| refusal.effect == Effect::Freezes) else {
             continue;

@@ -1,0 +1,66 @@
+//! The services that were deployed, and that a revocation or a loss has taken from their machines. They are not new.
+
+use std::collections::BTreeMap;
+
+use crate::mesh::{Mesh, Service};
+use crate::provision::Provisions;
+use crate::push::stored_state::StoredState;
+use crate::push::versions::Catalog;
+use crate::state::sent::Machine;
+use crate::state::version::Version;
+use crate::store::{State, StoreError};
+use crate::types::ServiceName;
+
+/// With the version that ran last. The store no longer has their bindings and routes.
+#[derive(Debug, Default)]
+pub(super) struct Absent(BTreeMap<ServiceName, Version>);
+
+impl Absent {
+    pub fn load(
+        mesh: &Mesh,
+        recovers: bool,
+        state: &mut StoredState<'_>,
+    ) -> Result<Self, StoreError> {
+        let mut services: Vec<_> = mesh.services.values().collect();
+        services.retain(|service| is_missing(service, recovers, state));
+        let mut absent = Self::default();
+        if services.is_empty() {
+            return Ok(absent);
+        }
+        let catalog = state.catalog()?;
+        for Service { name, .. } in services {
+            let entry = catalog.entries(name).iter().rfind(|one| !one.is_undone);
+            let last = Catalog::versions(state.store, entry)?.into_values();
+            absent.0.extend(last.map(|version| (name.clone(), version)));
+        }
+        Ok(absent)
+    }
+
+    pub fn contains(&self, name: &ServiceName) -> bool {
+        self.0.contains_key(name)
+    }
+
+    pub fn has_consumed(&self, name: &ServiceName, provider: &ServiceName) -> bool {
+        let last = self.0.get(name);
+        last.is_some_and(|version| version.definition.consumes.contains(provider))
+    }
+}
+
+/// Whether `service` may have been revoked and issued again. A revoked generation is pruned, so only the number tells.
+pub(super) fn has_later_account(service: &Service, provisions: &Provisions) -> bool {
+    let providers = service.consumes.keys();
+    let mut accounts = providers.filter_map(|provider| provisions.get(provider, &service.name));
+    accounts.clone().all(|account| !account.is_revoked())
+        && accounts.any(|account| account.newest().generation.number > 1)
+}
+
+/// Only a recovery takes a new machine for the replacement of a lost one.
+fn is_missing(service: &Service, recovers: bool, state: &State) -> bool {
+    let holds = |machine: &Machine| machine.holds(&service.name).is_some();
+    let mut nodes = service.nodes.iter();
+    nodes.any(|node| !state.fleet.get(node).is_some_and(holds))
+        && (recovers
+            || (!state.fleet.values().any(holds)
+                && (state.deployments.data.is_recovering
+                    || has_later_account(service, &state.provisions))))
+}
