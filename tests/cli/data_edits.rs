@@ -187,6 +187,38 @@ fn pushes_between_a_loss_and_its_recovery_keep_the_edit_waiting() {
 }
 
 #[test]
+fn a_service_returns_from_a_revocation_without_the_edit_that_waits() {
+    for policy in ["", "rollout = { waves = [1] }"] {
+        let bench = deployed("['uploads/']");
+        bench.file("list", "");
+        bench.edit(
+            "[services.other]",
+            &format!(
+                "consumes.db.test_login = false\n{policy}\n[services.db]\nnode = 'm'\n\
+                 provides = {{ kind = 'custom', port = 1, template = 'list', load = ['true'], check = ['true'] }}\n\
+                 [services.other]"
+            ),
+        );
+        bench.grid(&["push", "--all"]).exits(0);
+        bench.file(&of_app("uploads/photo"), "mine");
+        bench.edit("persist = ['uploads/']", "# edited");
+        bench.edit("'v2'", "'v3'");
+        bench.grid(&["push", "--all"]).exits(4);
+        bench.grid(&["revoke", "db/app", "--yes"]).exits(0);
+        bench.grid(&["push", "--keep-versions"]).exits(0);
+        bench.grid(&["issue", "db/app"]).exits(0);
+        for _ in 0..2 {
+            let push = bench.grid(&["push", "--all"]).exits(4);
+            assert!(!push.prints("m has uploads/photo").all().contains("lost"));
+            assert_runs(&bench, "v2");
+        }
+        bench.edit("# edited", "persist = ['uploads/']");
+        bench.grid(&["push", "--all"]).exits(0);
+        assert_runs(&bench, "v3");
+    }
+}
+
+#[test]
 fn a_recovery_names_the_path_that_an_unpushed_edit_drops() {
     let bench = deployed("['uploads/']");
     bench.file(&of_app("uploads/photo"), "mine");

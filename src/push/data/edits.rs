@@ -9,6 +9,7 @@ use super::steps::INSPECT_DATA;
 use crate::data::edits::{self, DeployedPaths, Suspect, messages};
 use crate::data::{DataControl, DataError, tracking};
 use crate::mesh::Mesh;
+use crate::provision;
 use crate::push::DeployOptions;
 use crate::push::inputs::Inputs;
 use crate::push::keeping::connections;
@@ -227,7 +228,15 @@ impl Review<'_, '_> {
         {
             return Ok(false);
         }
-        if !self.inputs.deploy.recovers {
+        // A revocation removes the service, but leaves its data.
+        let accounts = self.state.provisions.iter();
+        let was_revoked = accounts
+            .filter(|(id, _)| id.consumer == *name)
+            .any(|(_, account)| {
+                let mut generations = account.generations();
+                generations.any(|one| one.state == provision::State::Revoked)
+            });
+        if !self.inputs.deploy.recovers && !was_revoked {
             let text = format!(
                 "{name} has lost a machine or data while its edit waited; `grid restore --all DIRECTORY` recovers it"
             );
