@@ -171,6 +171,25 @@ fn a_revocation_removes_its_service() {
 }
 
 #[test]
+fn an_account_that_is_issued_again_fails_the_push_that_adds_no_service() {
+    for policy in POLICIES {
+        let bench = deployed(policy);
+        grid(&bench, "revoke db/app --yes").exits(0);
+        grid(&bench, "push --keep-versions").exits(0);
+        grid(&bench, "issue db/app").prints("grid push --behind");
+        for _ in 0..2 {
+            let push = grid(&bench, "push --keep-versions").exits(4);
+            push.prints("app cannot take its new account")
+                .prints("grid push --behind");
+        }
+        grid(&bench, "restart side").exits(0);
+        grid(&bench, "push --behind").exits(0);
+        assert!(is_granted(&bench, &password(&bench, "app")));
+        grid(&bench, "push --keep-versions").exits(0);
+    }
+}
+
+#[test]
 fn a_restart_from_a_checkout_without_a_revoked_service_keeps_its_rollback() {
     let bench = deployed("");
     write(&bench, "app1 side2");

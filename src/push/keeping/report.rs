@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use jiff::civil::Date;
 
+use super::absent::has_later_account;
 use super::refusals::Effect;
-use super::{Keeping, KeepingProgress};
+use super::{Keeping, KeepingProgress, Scope};
 use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
+use crate::mesh::Service;
 use crate::push::PushOptions;
 use crate::push::report::Report;
 use crate::push::report::problems::{OpenProblem, ProblemKind};
@@ -56,7 +58,24 @@ impl Keeping<'_> {
                 }
             }
         }
+        faults.extend(self.unstarted(world));
         faults
+    }
+
+    /// A fault for each service that `--keep-versions` leaves out although its account was issued again.
+    fn unstarted(&self, world: &World<'_>) -> impl Iterator<Item = Finding> {
+        let services = self.declared.services.values().filter(|service| {
+            self.absent.contains(&service.name)
+                && self.scope == Scope::keep_versions()
+                && has_later_account(service, world.provisions)
+        });
+        services.map(|Service { name, .. }| {
+            let text = format!(
+                "{name} cannot take its new account: no machine has it, and `--keep-versions` adds no service"
+            );
+            let fault = FindingKind::Access.with(Severity::Fault, text).of(name);
+            fault.with_remedy("`grid push --behind` starts it".to_owned())
+        })
     }
 
     /// A warning for each service that would have got any new value of a secret, had it not been frozen.
