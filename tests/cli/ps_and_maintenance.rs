@@ -1,7 +1,7 @@
 //! `grid maintenance` and `grid ps` without a balancer or systemd. The bed `on-call` has both.
 
-use crate::support::Bench;
 use crate::support::schema::hold;
+use crate::support::{Bench, one_service};
 
 /// `tool` is deployed, and `app` only declared.
 fn declared() -> Bench {
@@ -73,4 +73,20 @@ fn ps_lists_only_deployed_processes_and_needs_no_source() {
     let listing: serde_json::Value = serde_json::from_slice(seen.raw()).unwrap();
     assert_eq!(listing["processes"], serde_json::json!([]));
     hold("ps", &[listing]);
+}
+
+#[test]
+fn a_container_without_figures_does_not_fail_its_machine() {
+    let bench = one_service("");
+    bench.file("grid.box.service", "Environment=GRID_CONTAINER=grid.box\n");
+    bench.file("containers/grid.box/file", "");
+    bench.file("engine", "sh engine.sh\n");
+    bench.file("engine.sh", "echo 7");
+    bench.file("proc/7/cgroup", "0::/ended.scope\n");
+    let figures = include_str!("../../src/ops/processes/figures.sh")
+        .replace("/run/grid-containers/", "containers/")
+        .replace("/proc/", "proc/");
+    let script = format!("systemctl() {{ :; }}; root=. prefix=./grid.box.\n{figures}");
+    let output = bench.around("sh").args(["-c", &script]).output().unwrap();
+    bench.seen(output, &[]).exits(0).prints("MemoryCurrent=");
 }

@@ -17,5 +17,6 @@ systemctl show --property Id,MemoryCurrent,CPUUsageNSec,NextElapseUSecRealtime "
 grep -ls '^Environment=GRID_CONTAINER=' "$prefix"* | while read -r file; do
 	unit=${file##*/}
 	printf '\nId=%s\n' "$unit"
-	print_container "${unit%.service}" 2>/dev/null </dev/null
+	# A container may end meanwhile, and a machine with cgroup v1 lacks these files.
+	print_container "${unit%.service}" 2>/dev/null </dev/null || :
 done
