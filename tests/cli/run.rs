@@ -69,13 +69,28 @@ fn a_redirected_dump_has_no_errors_and_only_a_file_gets_its_secrets() {
             grid.stderr(file.try_clone().unwrap());
         }
         grid.stdin(File::open(bench.path("data")).unwrap());
-        assert!(grid.stdout(file).output().unwrap().status.success());
+        let seen = bench.seen(grid.stdout(file).output().unwrap(), &command);
+        assert!(is_log || seen.stderr().contains("warning: [redacted]\n"));
+        seen.exits(0);
         std::fs::read(bench.path(name)).unwrap()
     };
     assert!(redirected("dump", false) == [&data[..], b"postgres:Qx7+Zk9"].concat());
     bench.grid(&["history"]).prints("run app");
     let log = String::from_utf8(redirected("log", true)).unwrap();
     assert!(log.contains("warning: [redacted]\n") && !log.contains("Qx7"));
+}
+
+#[test]
+fn an_appended_log_gets_no_secret() {
+    let bench = one_service(
+        "env.KEY = '{{ secrets.key }}'\n[secrets]\nkey = { command = ['echo', 'Qx7+Zk9'] }",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    let mut log = File::options();
+    let log = log.create(true).append(true).open(bench.path("log"));
+    let mut grid = bench.command(&["run", "app", "--", "printenv", "KEY"]);
+    assert!(grid.stdout(log.unwrap()).output().unwrap().status.success());
+    assert_eq!(bench.read("log"), "[redacted]\n");
 }
 
 #[test]

@@ -12,7 +12,9 @@ use std::time::Duration;
 use clap::Args;
 
 pub(super) use self::execution::{Caller, Execution, LONG_TIMEOUT, Mode, TIMEOUT, binary_output};
-pub(super) use self::stdin::{is_on_terminal, is_output_saved, is_output_shared};
+pub(super) use self::stdin::{
+    is_on_terminal, is_output_appended, is_output_saved, is_output_shared,
+};
 use crate::cli::context::Context;
 use crate::cli::duration::parse_limit;
 use crate::cli::exit::CommandError;

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use clap::Args;
 
 use super::exec::{
-    Caller, Execution, LONG_TIMEOUT, Mode, is_on_terminal, is_output_saved, is_output_shared,
+    Caller, Execution, LONG_TIMEOUT, Mode, is_on_terminal, is_output_appended, is_output_saved,
+    is_output_shared,
 };
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
@@ -27,9 +28,9 @@ use crate::types::Command;
         A job runs in its unit, on the machine that has its timer. A run in progress is joined. Ctrl-C leaves it \
         running. The exit status is 4 if the run fails.\n\n\
         A command gets the service's directory, user and variables, with the programs of `dependencies` in PATH, and runs \
-        for up to 24 hours. It gets a terminal if standard input and output are one. A file gets its output byte for \
-        byte; elsewhere secrets are redacted. If only the output is redirected, the last 200 lines of standard error \
-        follow at the end. The exit status is the command's, or 4 if the machine fails.")]
+        for up to 24 hours. It gets a terminal if standard input and output are one. `> FILE` gets its output byte \
+        for byte; elsewhere, also with `>>`, secrets are redacted. If standard error has a destination of its own, its \
+        last 10,000 lines follow at the end. The exit status is the command's, or 4 if the machine fails.")]
 pub struct Arguments {
     /// The service
     #[arg(value_name = "SERVICE")]
@@ -82,9 +83,10 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
                 execution.mode = Mode::Terminal;
             } else if !is_output_shared() {
                 execution.mode = Mode::Raw;
+                execution.redacts_errors = true;
             }
-            // A file may be a dump, but a pipe may also be the log of a CI job.
-            if is_on_terminal() || is_output_saved() {
+            // A file may be a dump, but `>>` writes a log, and a pipe may be the log of a CI job.
+            if is_on_terminal() || (is_output_saved() && !is_output_appended()) {
                 execution.journal_entry = Some(format!("run {}", service.name));
             }
         }

@@ -44,8 +44,10 @@ pub(in crate::cli) struct Execution {
     pub mode: Mode,
     pub has_input: bool,
     pub parallel: u16,
-    /// A run with an entry in the journal redacts nothing.
+    /// A run with an entry in the journal redacts nothing, unless it has `redacts_errors`.
     pub journal_entry: Option<String>,
+    /// Only with [`Mode::Raw`].
+    pub redacts_errors: bool,
     /// For a command that asks for it, as [`handshake`] describes. Not with [`Mode::Lines`].
     pub password: Option<Secret>,
 }
@@ -70,6 +72,7 @@ impl Execution {
             has_input: false,
             parallel: if timeout < LONG_TIMEOUT { 16 } else { 1024 },
             journal_entry: None,
+            redacts_errors: false,
             password: None,
         }
     }
@@ -126,7 +129,9 @@ impl Execution {
                 ))),
                 result => result?,
             }
-            return Ok(Secrets::default());
+            if !self.redacts_errors {
+                return Ok(Secrets::default());
+            }
         }
         let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
         let (secrets, unreadable) =

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::buffer::spare_capacity;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::fs::{FileType, fstat};
+use rustix::fs::{FileType, OFlags, fcntl_getfl, fstat};
 use rustix::io::{Errno, ioctl_fionread};
 use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
@@ -55,6 +55,10 @@ pub(in crate::cli) fn is_on_terminal() -> bool {
 pub(in crate::cli) fn is_output_saved() -> bool {
     let kind = fstat(io::stdout()).map(|output| FileType::from_raw_mode(output.st_mode));
     kind == Ok(FileType::RegularFile) && !is_output_shared()
+}
+
+pub(in crate::cli) fn is_output_appended() -> bool {
+    fcntl_getfl(io::stdout()).is_ok_and(|flags| flags.contains(OFlags::APPEND))
 }
 
 /// Whether standard output and standard error have one destination.
