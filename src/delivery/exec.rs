@@ -30,7 +30,9 @@ const MAX_LINE_BYTES: usize = 64 * 1024;
 const MARKER_BYTES: usize = 64;
 /// Blocks buffered for a slow reader.
 const MAX_PENDING_BLOCKS: usize = 64;
-const MAX_ERROR_LINES: usize = 256;
+/// The bytes and lines at the end of a raw command's standard error. A long stack trace may follow the cause.
+const KEPT_ERRORS: (usize, usize) = (1024 * 1024, 10_000);
+const KEPT_INTERNAL_ERRORS: (usize, usize) = (16 * 1024, 200);
 /// The first byte of the result marker. No typed text has it, so a terminal's output is seldom held back.
 const MARKER_START: u8 = 0x1e;
 /// The time for the login to start the script, and for a command to die after its timeout.
@@ -109,7 +111,7 @@ impl Couriers {
             if let ExecEvent::Output { lines, .. } = event {
                 let mut errors = errors.borrow_mut();
                 errors.extend(lines.split('\n').map(str::to_owned));
-                errors.truncate(MAX_ERROR_LINES);
+                errors.truncate(KEPT_ERRORS.1);
             }
         })?;
         Ok((code, errors.into_inner()))
@@ -197,8 +199,15 @@ impl Job<'_, '_> {
                 .include(shell_library::COMMAND_FILES)
                 .include(shell_library::SERVICE_DIRECTORY);
         }
+        let (error_bytes, error_lines) = if self.is_internal {
+            KEPT_INTERNAL_ERRORS
+        } else {
+            KEPT_ERRORS
+        };
         script
             .set("mark", mark)
+            .set("error_bytes", &error_bytes.to_string())
+            .set("error_lines", &error_lines.to_string())
             .set("limit", &request.timeout.as_secs().max(1).to_string())
             .set("root", self.target.node.root.as_str())
             .set(

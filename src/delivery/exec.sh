@@ -1,5 +1,5 @@
-# Runs the command of `grid exec`. exec.rs sets $mark, $limit, $root, $service, $is_durable and $records_files, and ends
-# the script with a call to one of the run functions.
+# Runs the command of `grid exec`. exec.rs sets $mark, $limit, $root, $service, $is_durable, $records_files,
+# $error_bytes and $error_lines, and ends the script with a call to one of the run functions.
 #
 # shellcheck shell=sh disable=SC2034,SC2154
 PATH=${PATH:-/usr/bin:/bin}:/usr/local/bin:/usr/local/sbin:/usr/sbin:/sbin
@@ -103,7 +103,8 @@ run_with_input() {
 run_raw() {
 	require_dd
 	forward 2>/dev/null | {
-		errors=$({ start_on_request "$@" 2>&1 >&3 3>&-; report_end "$?"; } | tail -c 16384 | tail -n 200)
+		errors=$({ start_on_request "$@" 2>&1 >&3 3>&-; report_end "$?"; } |
+			tail -c "$error_bytes" | tail -n "$error_lines")
 		printf '%s errors\n%s\n' "$mark" "$errors"
 	} 3>&1
 }

@@ -94,6 +94,16 @@ fn an_appended_log_gets_no_secret() {
 }
 
 #[test]
+fn a_long_stack_trace_does_not_hide_the_cause_before_it() {
+    let bench = one_service("env.A = 'a'");
+    bench.grid(&["push", "--all"]).exits(0);
+    let script = "exec >&2; echo no such table; seq 9000; exit 3";
+    let failed = bench.grid(&["run", "app", "--", "sh", "-c", script]);
+    let errors = failed.exits(3).stderr();
+    assert!(errors.contains("no such table\n1\n") && errors.ends_with("\n9000\n"));
+}
+
+#[test]
 fn a_command_avoids_a_machine_that_is_on_hold() {
     let bench = on_two_machines("env.A = 'a'");
     bench.grid(&["push", "--all"]).exits(0);
