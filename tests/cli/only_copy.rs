@@ -195,3 +195,20 @@ fn commands_before_the_activation_cannot_change_the_running_files() {
         }
     }
 }
+
+#[test]
+fn a_path_that_stays_for_a_rollback_leaves_no_machine_behind() {
+    let bench = one_service(
+        "persist = ['uploads/']\napply = ['true']\nfiles = [{ path = 'version', content = 'v1' }]",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit("'v1'", "'v2'");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit("['uploads/']", "['media/']");
+    bench.grid(&["rollback", "app"]).exits(0);
+    let push = bench.grid(&["push", "--all"]).exits(0);
+    push.prints("until its rollback ends");
+    bench.grid(&["status", "--exit-code"]).exits(0);
+    bench.edit("'v2'", "'v3'");
+    bench.grid(&["status", "--exit-code"]).exits(6);
+}

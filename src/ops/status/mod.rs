@@ -10,6 +10,7 @@ pub(crate) mod probe;
 mod report;
 pub(crate) mod verdict;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::civil::Date;
@@ -23,6 +24,7 @@ use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::rules::services::{Kept, Wait};
 use crate::compose::tunnel::Tunnels;
 use crate::compose::{Composer, World};
+use crate::data::edits::add_dropped_paths;
 use crate::delivery::inspect::{MachineSetAside, RuntimeStatus};
 use crate::mesh::Mesh;
 use crate::ops::processes::ProcessStatus;
@@ -32,6 +34,7 @@ use crate::push::{
     Blocker, Named, Reason, RolloutStatus, Survey, blockers, locked_out, owes, pending_lockouts,
     report, rollout_statuses, still_granted, survey,
 };
+use crate::state::edits::Verdict;
 use crate::state::health::FailedChecks;
 use crate::store::State;
 use crate::types::{FindingKind, NodeName, ServiceName};
@@ -190,6 +193,18 @@ impl StatusReport {
     }
 }
 
+/// `declared` with the paths that a push leaves in `persist` until a rollback ends.
+fn with_paths_of_rollbacks<'a>(declared: &'a Mesh, state: &State) -> Cow<'a, Mesh> {
+    let mut mesh = Cow::Borrowed(declared);
+    for record in &state.deployments.data.edits {
+        let stored = state.deployments.services.get(&record.service);
+        if record.verdict == Verdict::Harmless && stored.is_some_and(|one| one.rollback.is_some()) {
+            add_dropped_paths(mesh.to_mut(), [record].into_iter());
+        }
+    }
+    mesh
+}
+
 /// Evaluates all nodes together, because a consumer can be blocked by any other node.
 pub(crate) fn evaluate(
     composer: &Composer,
@@ -197,6 +212,7 @@ pub(crate) fn evaluate(
     state: &State,
     today: Date,
 ) -> StatusReport {
+    let mesh = &*with_paths_of_rollbacks(mesh, state);
     let deployments = super::layout::tracked(mesh, state);
     let world = state.world(mesh).with_deployments(&deployments);
     let images = crate::push::pending_images(&world);
