@@ -8,7 +8,7 @@
 # start, in lines "CHECKSUM  ./PATH", and "SIZE ./PATH" for those of up to 512 bytes.
 #
 # Needs: BASICS, CACHES, $root, $svc, $directory, $record
-# Provides: print_application_stamps, record_command_files, record_check_files, print_command_files,
+# Provides: print_application_stamps, record_command_files, record_rewritten_output, print_command_files,
 #   record_start_output
 
 # Prints the stamps of the files that are newer than the deployment and its first start. Fails if it misses any.
@@ -48,8 +48,8 @@ record_command_files() {
 		print_other_stamps "$stamps" "$1" >"$record.commands"
 	) 2>/dev/null || :
 }
-# Follows a probe's check instead. Probes run often, so an upload that coincides with one must stay the application's.
-record_check_files() {
+# Follows a check or a start instead. An upload that coincides with one must stay the application's.
+record_rewritten_output() {
 	local stamps
 	stamps=$(print_application_stamps) && [ "$stamps" != "$1" ] || return 0
 	record_command_files "$1$nl$(print_other_stamps "$stamps" "$(print_output_paths | sed 's/^/- - - /')")"

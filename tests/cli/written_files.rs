@@ -203,13 +203,18 @@ fn files_that_appear_until_the_check_passes_stop_no_version() {
 }
 
 #[test]
-fn an_upload_during_a_probe_stops_a_version() {
-    let bench = deployed(
-        "check = ['sh', '-c', 'sleep 0.02; date +%N >own; [ -z $GRID_READ_ONLY ] || echo >upload']",
-    );
-    bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
-    let line = printed_line(&push(&bench, "2").exits(4));
-    assert_eq!(line, r#"persist = ["upload"]"#);
+fn an_upload_during_a_check_stops_a_version() {
+    let keys = "check = ['sh', '-c', 'sleep 0.02; [ ! -f own ] || echo >upload; date +%N >own']";
+    for command in [
+        &["status", "--probe", "--exit-code"][..],
+        &["push", "--all"],
+        &["restart", "app"],
+    ] {
+        let bench = deployed(keys);
+        bench.grid(command).exits(0);
+        let line = printed_line(&push(&bench, "2").exits(4));
+        assert_eq!(line, r#"persist = ["upload"]"#);
+    }
 }
 
 #[test]

@@ -185,7 +185,7 @@ finish() {
 	report_kills
 	drop_early_copies
 	# A failed send may have installed packages and units too.
-	[ -z "$is_admitted" ] || { end_open_commands; settle_access; reconcile_web_servers; configure_needrestart; }
+	[ -z "$is_admitted" ] || { accept_remaining_output; settle_access; reconcile_web_servers; configure_needrestart; }
 	[ "$request_mode" != send ] || [ "$is_standby" ] || append_log "$request_digest" "$status"
 	[ -z "$is_admitted" ] || [ "$status" != applied ] || save_verifications
 	# Clean up before the slow sync, so that a kill during it leaves no scratch files.

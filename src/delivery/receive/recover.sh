@@ -38,7 +38,7 @@ recover() {
 		resume_activation
 	fi
 	end_overlaps
-	end_open_commands
+	accept_remaining_output
 	# The send that follows may recreate one of these releases.
 	empty_trash
 	clear_failure

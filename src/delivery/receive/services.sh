@@ -73,6 +73,7 @@ end_apply() {
 	[ "$1" = "$new" ] || other=$new
 	if has_step a; then
 		#@ applied
+		end_command "$1"
 		[ "$status" != 0 ] || release_units "$other" "$1" || status=1
 		restore_directory_links "$1" || status=1
 	else
@@ -129,9 +130,9 @@ begin_check() {
 # Runs the check until it passes or times out.
 passes_check() {
 	begin_check "$@" || return 0
-	begin_lone_check "$1"
+	expect_output "$1"
 	retry_check "$releases/$1/commands/$svc/check" "$svc_check_timeout" "$workdir" || return 1
-	end_command "$1"
+	accept_output "$1"
 }
 check_service() {
 	passes_check "$1" || fail check "$svc" "$run_error" "$run_code" || return

@@ -87,35 +87,48 @@ refuse_data_loss() { refuse_directory_loss && refuse_container_loss; }
 refuse_late_data_loss() { { [ -z "$is_slow" ] || refuse_directory_loss; } && refuse_late_container_loss; }
 
 # The output of a command that runs in release $1 stops no version, since the command runs for that version too.
-# Commands that follow each other without an `end_command` count as one.
 begin_command() {
-	local stamps
-	select_stamps "$1" && [ ! -f "$stamps" ] || return 0
+	locate_directory "$releases/$1" || return 0
 	list_directory "$directory"
-	[ -z "$entries" ] || print_application_stamps >"$stamps" || rm -f "$stamps"
+	[ -z "$entries" ] || print_application_stamps >"$scratch/stamps.$svc" || rm -f "$scratch/stamps.$svc"
 }
 end_command() {
+	[ -f "$scratch/stamps.$svc" ] && locate_directory "$releases/$1" || return 0
+	record_command_files "$(cat "$scratch/stamps.$svc")"
+	rm -f "$scratch/stamps.$svc"
+}
+
+# A check or a starting process may write the files of the first start again. Any other file may be an upload.
+# Calls that follow each other without an `accept_output` count as one.
+expect_output() {
+	local stamps
+	select_stamps "$1" && [ -s "$record.output" ] && [ ! -f "$stamps" ] || return 0
+	print_application_stamps >"$stamps" || rm -f "$stamps"
+}
+accept_output() {
 	local stamps
 	select_stamps "$1" && [ -f "$stamps" ] || return 0
-	record_command_files "$(cat "$stamps")"
+	record_rewritten_output "$(cat "$stamps")"
 	rm -f "$stamps"
 }
 # A failed start stays open for the rollback or repair that follows, since its process may keep restarting.
-end_open_commands() {
+accept_remaining_output() {
 	local path svc
 	list_directory "$scratch"
 	for path in $entries; do
-		case ${path##*/} in stamps.*) path=${path##*/stamps.} ;; *) continue ;; esac
+		case ${path##*/} in expected.*) path=${path##*/expected.} ;; *) continue ;; esac
 		svc=${path#*.}
 		heartbeat tidy
-		end_command "${path%%.*}"
+		accept_output "${path%%.*}"
 	done
 }
-select_stamps() { locate_directory "$releases/$1" && stamps=${record%/*} && stamps=$scratch/stamps.${stamps##*/}.$svc; }
+select_stamps() {
+	locate_directory "$releases/$1" && stamps=${record%/*} && stamps=$scratch/expected.${stamps##*/}.$svc
+}
 
 # A start lasts from `apply` to the end of the check.
 is_first_start() { [ "$1" = "$new" ] && has "$fresh_services" "$svc"; }
-begin_start() { is_first_start "$1" || begin_command "$1"; }
+begin_start() { is_first_start "$1" || { expect_output "$1" && begin_command "$1"; }; }
 end_start() {
 	locate_directory "$releases/$1" || return 0
 	if is_first_start "$1" && [ -f "$root/run/started.apply.$svc" ] && ! has_image "$1" "$1"; then
@@ -123,13 +136,11 @@ end_start() {
 		[ -z "$entries" ] || record_start_output "$root/run/started.apply.$svc"
 	fi
 	[ ! -s "$record.output" ] || true >"$record.watched" || :
-	end_command "$1"
+	accept_output "$1"
 }
 # systemd restarts a crashing process in the previous directory as soon as "current" has returned.
 begin_start_in_rollback() {
 	! has "$changes" new && was_attempted "$apply_attempts" || return 0
 	heartbeat roll-back
-	begin_command "$old"
+	expect_output "$old"
 }
-# A check that writes a file has done so at the first start too.
-begin_lone_check() { ! locate_directory "$releases/$1" || [ ! -s "$record.output" ] || begin_command "$1"; }

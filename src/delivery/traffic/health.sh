@@ -45,7 +45,7 @@ passes_check() {
 	[ -s "$record.output" ] && stamps=$(print_application_stamps) || { passes "$commands/check" /dev/null; return; }
 	passes "$commands/check" /dev/null
 	status=$?
-	record_check_files "$stamps"
+	record_rewritten_output "$stamps"
 	return $status
 }
 is_healthy() {
