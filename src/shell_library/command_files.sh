@@ -5,7 +5,8 @@
 # the application's from its next change. So does a file that the application had written before the command.
 #
 # Processes also start outside any command, as after a crash. So the record "output" describes the files of the first
-# start, in lines "CHECKSUM  ./PATH", and "SIZE ./PATH" for those of up to 512 bytes.
+# start, in lines "CHECKSUM  ./PATH". Those of up to 512 bytes that the previous version's first start wrote differently
+# also have a line "SIZE ./PATH".
 #
 # Needs: BASICS, CACHES, $root, $svc, $directory, $record
 # Provides: print_application_stamps, record_command_files, record_rewritten_output, print_command_files,
@@ -62,15 +63,18 @@ print_command_files() {
 	} | cut -d / -f 2-
 }
 
-# Follows the first start, which began at the time of the file $1.
+# Follows the first start, which began at the time of the file $1. $2 is the previous version's record.
 record_start_output() (
 	cd "$directory" || exit 0
 	read_caches "$root/current"
 	# These stop no version anyway.
 	caches="$caches$nl*.log${nl}log/${nl}logs/$nl/tmp/$nl.*/"
 	build_cache_test
-	output=$(timeout 20 find . ! -path . $cache_test -prune -o -type f -newer "$1" -size -131072 -exec sha256sum {} + \
-		-size -2 -exec stat -c "%s %n" {} +)
+	output=$(timeout 20 find . ! -path . $cache_test -prune -o -type f -newer "$1" -size -131072 -exec sha256sum {} +)
+	if [ "$output" ] && [ -s "$2" ]; then
+		varying=$({ print_difference "$output" "$(cat "$2")" && cat "$2"; } | print_summed_paths | select_lines -d)
+		[ -z "$varying" ] || output=$(say "$output" && in_chunks print_small_sizes "$varying")
+	fi
 	umask 077
 	[ -z "$output" ] && [ ! -f "$record.output" ] || say "$output" >"$record.output"
 ) 2>/dev/null
@@ -81,15 +85,17 @@ print_start_output() (
 	[ -s "$record.output" ] && cd "$directory" || exit 0
 	{
 		{ in_chunks print_present_sums "$(print_output_paths)"; cat "$record.output"; } |
-			select_lines -d | sed -n 's,^[0-9a-f]*  \./,./,p'
+			select_lines -d | print_summed_paths
 		print_renewed_output
 	} | sed 's/^/- - - /'
 ) 2>/dev/null
-print_output_paths() { sed -n 's,^[0-9a-f]*  \./,./,p' "$record.output"; }
+print_summed_paths() { sed -n 's,^[0-9a-f]*  \./,./,p'; }
+print_output_paths() { print_summed_paths <"$record.output"; }
+print_small_sizes() { find "$@" -prune -size -2 -exec stat -c "%s %n" {} + || :; }
 print_present_sums() { timeout 20 find "$@" -prune -type f -size -131072 -exec sha256sum {} + || :; }
 print_times() { stat -c "%Y %s %n" "$@" || :; }
-# A process ID or a time differs after each start. Only its moment tells it from data, so this is limited to small files
-# that have not grown, and to the first two minutes of a process that the receiver has not watched. In a crash loop, the
+# A process ID or a time differs after each start, whereas a counter begins alike. This is limited to small files that
+# have not grown, and to the first two minutes of a process that the receiver has not watched. In a crash loop, the
 # previous process may be the writer.
 print_renewed_output() {
 	local small unit units

@@ -130,10 +130,12 @@ select_stamps() {
 is_first_start() { [ "$1" = "$new" ] && has "$fresh_services" "$svc"; }
 begin_start() { is_first_start "$1" || { expect_output "$1" && begin_command "$1"; }; }
 end_start() {
+	local previous=""
+	! is_first_start "$1" || ! locate_directory "$releases/$old" || previous=$record.output
 	locate_directory "$releases/$1" || return 0
 	if is_first_start "$1" && [ -f "$root/run/started.apply.$svc" ] && ! has_image "$1" "$1"; then
 		list_directory "$directory"
-		[ -z "$entries" ] || record_start_output "$root/run/started.apply.$svc"
+		[ -z "$entries" ] || record_start_output "$root/run/started.apply.$svc" "$previous"
 	fi
 	[ ! -s "$record.output" ] || true >"$record.watched" || :
 	accept_output "$1"

@@ -141,6 +141,16 @@ state=$(at box cat /var/lib/grid/bed/current/services/app/state.json)
 at box systemctl kill --signal KILL grid.bed.app.web grid.bed.app.worker
 within 60 is third visit
 within 60 at box grep -qvxF "$state" /var/lib/grid/bed/current/services/app/state.json
+# A request turns this file into data, though it shrinks and the process has just started.
+start_file=/var/lib/grid/bed/current/services/app/from-start
+at box cp "$start_file" /srv/from-start
+expect third visit "/?from-start"
+release counted
+grid 4 push --behind
+says 'persist = ["from-start"]'
+at box cp /srv/from-start "$start_file"
+release third
+seen "after a crash, a file that a request had changed stopped a version, and the worker's own file did not"
 
 # These names precede `app`.
 for name in a{0..9}; do
