@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Bench, Seen, all_current, kill_a_push_of_cygnus};
+use crate::support::{Bench, Seen, all_current, kill_a_push_of_cygnus, one_service};
 
 const POLICIES: [&str; 2] = ["", "rollout = { waves = [1] }"];
 
@@ -304,6 +304,19 @@ fn a_rollback_lasts_under_the_last_pushed_version_and_the_operators() {
             }
         }
     }
+}
+
+#[test]
+fn a_push_without_a_send_replaces_an_undelivered_version() {
+    let bench = one_service(
+        "files = [{ path = 'v', source = 'v' }]\napply = ['sh', '-c', '! grep -q bad v']",
+    );
+    for (version, code) in [("1", 0), ("2", 0), ("bad", 4), ("2", 0)] {
+        bench.file("v", version);
+        grid(&bench, "push --behind").exits(code);
+    }
+    grid(&bench, "rollback app").exits(0);
+    assert_eq!(bench.read("m/current/services/app/v"), "1");
 }
 
 #[test]

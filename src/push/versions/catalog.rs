@@ -135,6 +135,10 @@ impl Catalog {
             .or(delivered)
     }
 
+    pub fn undelivered(&self) -> &BTreeMap<ServiceName, Digest> {
+        &self.undelivered
+    }
+
     pub fn set_undelivered(&mut self, service: &ServiceName, version: Option<Digest>) {
         let earlier = match version {
             Some(version) => self.undelivered.insert(service.clone(), version),

@@ -59,14 +59,28 @@ fn declared_versions<'a>(inputs: &Inputs<'a>, state: &State) -> Vec<(&'a Service
         .collect()
 }
 
+/// Whether the checkout has left a version that reached no machine. A rollback must no longer withdraw that one.
+fn replaces_undelivered(inputs: &Inputs<'_>, state: &State, catalog: &Catalog) -> bool {
+    let undelivered = catalog.undelivered();
+    let is_replaced = |(service, version): &(&Service, Arc<Version>)| {
+        let last = undelivered.get(&service.name);
+        last.is_some_and(|id| *id != version.id)
+    };
+    !undelivered.is_empty() && declared_versions(inputs, state).iter().any(is_replaced)
+}
+
 /// Adds each declared version that at least one machine runs to the catalog.
 pub(in crate::push) fn record_versions(
     inputs: &Inputs<'_>,
     state: &mut StoredState<'_>,
     sent: &BTreeSet<NodeName>,
 ) -> Result<(), StoreError> {
+    if !inputs.deploy.keeps_all_versions {
+        return Ok(());
+    }
+    let mut catalog = state.catalog()?;
     let is_idle = !state.has_committed() && !state.deployments.catalog.is_empty();
-    if !inputs.deploy.keeps_all_versions || is_idle {
+    if is_idle && !replaces_undelivered(inputs, state, &catalog) {
         return Ok(());
     }
     let mesh = inputs.mesh;
@@ -76,7 +90,6 @@ pub(in crate::push) fn record_versions(
         Some(current) => current.contains(&service.name),
         None => is_current(survey, service, node),
     };
-    let mut catalog = state.catalog()?;
     catalog.retain(|name| mesh.services.contains_key(name) || inputs.keeping.keeps(name));
     let declared = declared_versions(inputs, state);
     let limit = |version: &Version| SizeLimit::of(version, false, inputs.hooks.has_small_store);
