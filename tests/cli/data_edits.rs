@@ -188,7 +188,8 @@ fn pushes_between_a_loss_and_its_recovery_keep_the_edit_waiting() {
 
 #[test]
 fn a_service_returns_from_a_revocation_without_the_edit_that_waits() {
-    for policy in ["", "rollout = { waves = [1] }"] {
+    let waves = "rollout = { waves = [1] }";
+    for (policy, is_edited_first) in [("", true), (waves, true), ("", false)] {
         let bench = deployed("['uploads/']");
         bench.file("list", "");
         bench.edit(
@@ -201,14 +202,22 @@ fn a_service_returns_from_a_revocation_without_the_edit_that_waits() {
         );
         bench.grid(&["push", "--all"]).exits(0);
         bench.file(&of_app("uploads/photo"), "mine");
-        bench.edit("persist = ['uploads/']", "# edited");
+        let edit = || bench.edit("persist = ['uploads/']", "# edited");
         bench.edit("'v2'", "'v3'");
-        bench.grid(&["push", "--all"]).exits(4);
+        if is_edited_first {
+            edit();
+            bench.grid(&["push", "--all"]).exits(4);
+        }
         bench.grid(&["revoke", "db/app", "--yes"]).exits(0);
         bench.grid(&["push", "--keep-versions"]).exits(0);
+        if !is_edited_first {
+            bench.grid(&["push", "--all"]).exits(0);
+            edit();
+        }
         bench.grid(&["issue", "db/app"]).exits(0);
         for _ in 0..2 {
             let push = bench.grid(&["push", "--all"]).exits(4);
+            let push = push.prints(r#"`persist = ["uploads/"]`"#);
             assert!(!push.prints("m has uploads/photo").all().contains("lost"));
             assert_runs(&bench, "v2");
         }

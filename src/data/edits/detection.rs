@@ -2,14 +2,15 @@
 
 use std::cell::OnceCell;
 
-use super::paths::{DeployedPaths, is_within};
+use super::paths::{DeployedPaths, is_within, parse_path};
 use crate::compose::rules::data::{destination, is_data_server, place_on};
 use crate::data::left_behind;
 use crate::data::tracking::{held_place, with_known_copies};
 use crate::mesh::persist::PersistentPath;
 use crate::mesh::{Mesh, Service};
+use crate::provision::Provision;
 use crate::state::data::{CopyState, DataRecords, Item, LiveCopy, Place};
-use crate::state::edits::{Database, Edit, EditRecord};
+use crate::state::edits::{Database, Edit, EditRecord, Verdict};
 use crate::state::manifest::ServiceManifest;
 use crate::state::sent::Fleet;
 use crate::store::State;
@@ -68,7 +69,12 @@ pub(crate) fn find(
                 suspects.extend(detector.added_machines(service, holder));
                 suspects.extend(detector.relocated_broker(service));
             }
-            None => suspects.extend(detector.replacements(service)),
+            None => {
+                suspects.extend(detector.replacements(service));
+                if !recovers {
+                    suspects.extend(detector.dropped_while_revoked(service));
+                }
+            }
         }
     }
     let records = state.deployments.data.edits.iter();
@@ -77,6 +83,50 @@ pub(crate) fn find(
         suspects.push(lost);
     }
     suspects
+}
+
+/// A record of each path that a revoked service still declares. Its list leaves the store with its release.
+pub(crate) fn revoked_paths(mesh: &Mesh, state: &State, paths: &DeployedPaths) -> Vec<EditRecord> {
+    let mut records = Vec::new();
+    for service in mesh.services.values().filter(|one| !one.persist.is_empty()) {
+        let providers = service.consumes.keys();
+        let mut accounts = providers.filter_map(|name| state.provisions.get(name, &service.name));
+        let mut known = match deployed_name(&state.fleet, service) {
+            Some(holder) if accounts.any(Provision::is_revoked) => paths.all_of(holder),
+            Some(_) => continue,
+            None => recorded_paths(state, service, |_| true),
+        };
+        known.retain(|old| is_persistent(service, old.path.as_str()));
+        records.extend(known.iter().map(|old| EditRecord {
+            service: service.name.clone(),
+            edit: path_edit(service, old),
+            verdict: Verdict::Harmless,
+        }));
+    }
+    records
+}
+
+fn recorded_paths(
+    state: &State,
+    service: &Service,
+    select: fn(&Verdict) -> bool,
+) -> Vec<PersistentPath> {
+    let records = state.deployments.data.edits.iter();
+    let own = records.filter(|record| record.service == service.name && select(&record.verdict));
+    let paths = own.filter_map(|record| match &record.edit {
+        Edit::Path { path, .. } => parse_path(path),
+        _ => None,
+    });
+    paths.collect()
+}
+
+fn path_edit(service: &Service, old: &PersistentPath) -> Edit {
+    let declared = service.persist.iter().map(|new| new.path.as_str());
+    let remaining = declared.filter(|new| is_within(new, old.path.as_str()));
+    Edit::Path {
+        path: old.to_string(),
+        remaining: remaining.map(str::to_owned).collect(),
+    }
 }
 
 /// Whether the declaration of `service` still has `edit`.
@@ -199,18 +249,27 @@ impl Detector<'_> {
         dropped.retain(|old| !is_persistent(service, old.path.as_str()));
         let suspect = |old: &PersistentPath| {
             let is_inside = |path: &str| is_within(path, old.path.as_str());
-            let declared = service.persist.iter().map(|new| new.path.as_str());
-            let remaining = declared.filter(|new| is_inside(new)).map(str::to_owned);
-            let edit = Edit::Path {
-                path: old.to_string(),
-                remaining: remaining.collect(),
-            };
             let mut sources = self.files_of(service, holder);
             for (_, items) in &mut sources {
                 items.retain(|item| is_inside(item.name()));
             }
             sources.retain(|(_, items)| !items.is_empty());
-            Suspect::new(service, edit, sources)
+            Suspect::new(service, path_edit(service, old), sources)
+        };
+        dropped.iter().map(suspect).collect()
+    }
+
+    /// Compares with the records of [`revoked_paths`].
+    fn dropped_while_revoked(&self, service: &Service) -> Vec<Suspect> {
+        let mut dropped = recorded_paths(self.state, service, |one| *one == Verdict::Harmless);
+        dropped.retain(|old| !is_persistent(service, old.path.as_str()));
+        let data = self.state.deployments.data.services.get(&service.name);
+        let suspect = |old: &PersistentPath| {
+            let copies = data.iter().flat_map(|data| &data.copies);
+            let declared = copies.filter(|copy| service.nodes.contains(&copy.place.node));
+            let sources =
+                declared.map(|copy| (copy.place.clone(), vec![Item::Path(old.to_string())]));
+            Suspect::new(service, path_edit(service, old), sources.collect())
         };
         dropped.iter().map(suspect).collect()
     }

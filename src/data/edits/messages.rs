@@ -2,7 +2,7 @@
 
 use super::Suspect;
 use super::detection::deployed_name;
-use super::paths::{DeployedPaths, merged};
+use super::paths::{DeployedPaths, merged, parse_path};
 use crate::mesh::{Mesh, Service};
 use crate::state::edits::Edit;
 use crate::state::sent::Fleet;
@@ -19,7 +19,7 @@ pub(crate) fn wait(
     let service = mesh.services.get(name);
     match &suspect.edit {
         Edit::Path { path, .. } => {
-            let line = service.map(|service| persist_line(service, fleet, paths));
+            let line = service.map(|service| persist_line(service, fleet, paths, path));
             format!(
                 "{name} keeps its deployed version, because it would lose the files in {path} ({evidence}); `{}` keeps them, and lets you move them",
                 line.unwrap_or_default()
@@ -68,9 +68,10 @@ pub(crate) fn condition(suspect: &Suspect) -> String {
 }
 
 /// The declared paths together with the deployed ones.
-fn persist_line(service: &Service, fleet: &Fleet, paths: &DeployedPaths) -> String {
+fn persist_line(service: &Service, fleet: &Fleet, paths: &DeployedPaths, dropped: &str) -> String {
     let deployed = deployed_name(fleet, service).map(|holder| paths.all_of(holder));
-    let all = merged(deployed.iter().flatten().chain(&service.persist));
+    let deployed = deployed.unwrap_or_else(|| parse_path(dropped).into_iter().collect());
+    let all = merged(deployed.iter().chain(&service.persist));
     let start = if service.application.image.is_some() {
         "/"
     } else {

@@ -105,6 +105,7 @@ pub(in crate::push) fn review(
             inputs.note_once(FindingKind::Data.note(text).of(name));
         }
     }
+    verdicts.extend(edits::revoked_paths(declared, state, &paths));
     state.edit_data(|records| {
         records.edits = verdicts;
         tracking::end_unassigned_waits(declared, records);
