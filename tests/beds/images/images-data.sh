@@ -252,7 +252,7 @@ END
 numeric_user() {
   application numeric 8086 :memory: </dev/null
   oci_layout "$MESH/oci" '{"Env": ["PATH=/bin"], "User": "4321:4322", "Cmd": ["sleep", "1d"]}' "$MESH/base"
-  edit_mesh 's/, port = .*/ }/'
+  edit_mesh 's/, port = .*/, network = "host" }/'
   grid 0 push --all
   [ "$engine" != podman ] || expect 2 in_app 'cat /etc/passwd /etc/group | grep -c :4322:'
   edit_mesh s/v1/v2/
