@@ -124,15 +124,20 @@ fn a_rollback_that_waits_for_the_key_fails_and_names_it() {
         .prints("`encrypt = false`");
 }
 
+fn consumer_of(address: &str) -> Bench {
+    let bench = crate::support::one_service(&format!(
+        "consumes.db.test_login = false\npersist = ['uploads/']\n\
+         [nodes.n]\ncourier = 'local'\nroot = 'n'\naddress = '{address}'\n[services.db]\nnode = 'n'\n\
+         provides = {{ kind = 'custom', port = 1, template = 'list', load = ['true'], check = ['true'] }}",
+    ));
+    bench.file("list", "");
+    bench
+}
+
 /// `app` has a file, and a connection in clear that no key accepts.
 fn exposed() -> Bench {
-    let bench = crate::support::one_service(
-        "consumes.db.test_login = false\npersist = ['uploads/']\n\
-         [nodes.n]\ncourier = 'local'\nroot = 'n'\naddress = 'data.invalid'\n[services.db]\nnode = 'n'\n\
-         provides = { kind = 'custom', port = 1, template = 'list', load = ['true'], check = ['true'] }",
-    );
+    let bench = consumer_of("data.invalid");
     let key = "[mesh]\nencrypt = false";
-    bench.file("list", "");
     bench.edit("[mesh]", key);
     bench.grid(&["push", "--all"]).exits(0);
     bench.file(UPLOAD, "mine");
@@ -171,6 +176,33 @@ fn a_recovery_starts_the_deployed_connection_and_no_new_one() {
         for refused in ["new", "app/bindings/more"] {
             assert!(!bench.path("m/current/services").join(refused).exists());
         }
+    }
+}
+
+#[test]
+fn a_connection_that_was_private_returns_to_no_public_address() {
+    for is_lost in [true, false] {
+        let bench = consumer_of("data");
+        bench.grid(&["push", "--all"]).exits(0);
+        bench.file(UPLOAD, "mine");
+        bench.grid(&["backup", "--all", "backups"]).exits(0);
+        let start: &[&str] = if is_lost {
+            std::fs::remove_dir_all(bench.path("m")).unwrap();
+            &["restore", "--all", "backups", "--yes"]
+        } else {
+            bench.grid(&["revoke", "db/app", "--yes"]).exits(0);
+            bench.grid(&["push", "--keep-versions"]).exits(0);
+            bench.grid(&["issue", "db/app"]).exits(0);
+            &["push", "--all"]
+        };
+        bench.edit("'data'", "'data.invalid'");
+        let result = bench.grid(start).exits(4);
+        let host = std::fs::read_to_string(bench.path("m/current/services/app/bindings/db/host"));
+        assert!(!host.unwrap_or_default().contains("data.invalid"));
+        result.prints("`encrypt = false`");
+        bench.edit("[mesh]", "[mesh]\nencrypt = false");
+        bench.grid(start).exits(0);
+        assert_eq!(bench.read(UPLOAD), "mine");
     }
 }
 

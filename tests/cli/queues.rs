@@ -164,3 +164,26 @@ fn a_consumer_returns_to_its_shared_queue_after_a_revocation() {
     bench.grid(&["push", "--all"]).exits(4).prints(SHARED);
     assert_eq!(bench.read("m/current/services/app/version"), "v2");
 }
+
+#[test]
+fn a_revocation_lets_no_consumer_into_another_queue() {
+    let bench = crate::support::one_service(
+        "consumes.queue = { client = 'rq', test_login = false, database = 1 }\n\
+         files = [{ path = 'version', content = 'v1' }]\n\
+         [services.blog]\nnode = 'm'\nconsumes.queue = { client = 'rq', test_login = false, database = 2 }\n\
+         [services.queue]\nnode = 'm'\nprovides = { kind = 'redis', host = '127.0.0.1', port = 1, via = ['true'] }",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit("database = 1", "database = 2 ");
+    bench.grid(&["revoke", "queue/app", "--yes"]).exits(0);
+    bench.grid(&["push", "--keep-versions"]).exits(0);
+    bench.grid(&["issue", "queue/app"]).exits(0);
+    bench
+        .grid(&["push", "--all"])
+        .exits(4)
+        .prints("app is refused");
+    assert!(!bench.path("m/current/services/app").exists());
+    bench.edit("database = 2  ", "database = 3 ");
+    bench.grid(&["push", "--all"]).exits(0);
+    assert_eq!(bench.read("m/current/services/app/version"), "v1");
+}

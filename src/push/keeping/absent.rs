@@ -1,7 +1,9 @@
 //! The services that were deployed, and that a revocation or a loss has taken from their machines. They are not new.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::refusals::Effect;
+use super::{clear_text, open_paths, shared_redis};
 use crate::mesh::{Mesh, Service};
 use crate::provision::Provisions;
 use crate::push::stored_state::StoredState;
@@ -11,9 +13,35 @@ use crate::state::version::Version;
 use crate::store::{State, StoreError};
 use crate::types::ServiceName;
 
-/// With the version that ran last. The store no longer has their bindings and routes.
+/// The store no longer has their bindings and routes.
 #[derive(Debug, Default)]
-pub(super) struct Absent(BTreeMap<ServiceName, Version>);
+pub(super) struct Absent {
+    /// The version of each that ran last.
+    versions: BTreeMap<ServiceName, Version>,
+    exposures: BTreeSet<String>,
+}
+
+/// The key of something that the declaration exposes, and whether a machine has it.
+pub(super) type Exposure = (String, bool);
+
+/// Remembers the deployed exposures, since only they may return with an absent service.
+pub(super) fn record_exposures(mesh: &Mesh, state: &mut StoredState<'_>) {
+    let rules = [
+        clear_text::exposures,
+        shared_redis::exposures,
+        open_paths::exposures,
+    ];
+    let exposures: BTreeSet<_> = {
+        let (world, known) = (state.world(mesh), &state.deployments.data.exposures);
+        let declared = rules.iter().flat_map(|rule| rule(&world));
+        declared
+            .filter_map(|(key, is_deployed)| (is_deployed || known.contains(&key)).then_some(key))
+            .collect()
+    };
+    if exposures != state.deployments.data.exposures {
+        state.edit_data(|records| records.exposures = exposures);
+    }
+}
 
 impl Absent {
     pub fn load(
@@ -27,21 +55,35 @@ impl Absent {
         if services.is_empty() {
             return Ok(absent);
         }
+        absent
+            .exposures
+            .clone_from(&state.deployments.data.exposures);
         let catalog = state.catalog()?;
         for Service { name, .. } in services {
             let entry = catalog.entries(name).iter().rfind(|one| !one.is_undone);
             let last = Catalog::versions(state.store, entry)?.into_values();
-            absent.0.extend(last.map(|version| (name.clone(), version)));
+            absent
+                .versions
+                .extend(last.map(|version| (name.clone(), version)));
         }
         Ok(absent)
     }
 
     pub fn contains(&self, name: &ServiceName) -> bool {
-        self.0.contains_key(name)
+        self.versions.contains_key(name)
+    }
+
+    /// The effect on an absent service of an exposure that its stored version would have too.
+    pub fn effect_of(&self, exposure: &str) -> Effect {
+        if self.exposures.contains(exposure) {
+            Effect::Delivers
+        } else {
+            Effect::Freezes
+        }
     }
 
     pub fn has_consumed(&self, name: &ServiceName, provider: &ServiceName) -> bool {
-        let last = self.0.get(name);
+        let last = self.versions.get(name);
         last.is_some_and(|version| version.definition.consumes.contains(provider))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::absent::Absent;
+use super::absent::{Absent, Exposure};
 use super::refusals::{Effect, Refusal};
 use crate::compose::World;
 use crate::mesh::links::Link;
@@ -43,6 +43,19 @@ pub(super) fn find(world: &World<'_>, absent: &Absent) -> Vec<Refusal> {
         }
     };
     found.into_iter().map(refusal).collect()
+}
+
+pub(super) fn exposures(world: &World<'_>) -> Vec<Exposure> {
+    let mut all = Vec::new();
+    for_each_connection(world.mesh, |link, from, to| {
+        let (_, effect) = judge(world, &Absent::default(), link, from, to);
+        all.push((key(link), effect == Effect::Delivers));
+    });
+    all
+}
+
+fn key(link: &Link<'_>) -> String {
+    format!("clear {} {}", link.client.name, link.server)
 }
 
 /// The hosts that consumers were told, for each provider whose new address is refused.
@@ -123,15 +136,20 @@ fn judge<'a>(
     let has_server = instance(world, to, server).is_some();
     let held = instance(world, from, client);
     if !link.has_binding {
-        let has_client = held.is_some() || absent.contains(client);
-        return match (has_server || absent.contains(server), has_client) {
-            (false, _) => (server, Effect::KeepsVersion),
-            (true, false) => (client, Effect::KeepsVersion),
-            (true, true) => (client, Effect::Delivers),
-        };
+        let missing = [(server, has_server), (client, held.is_some())];
+        let missing = missing.into_iter().filter(|(_, is_there)| !is_there);
+        let mut verdicts = missing.map(|(name, _)| {
+            if absent.contains(name) {
+                (name, absent.effect_of(&key(link)))
+            } else {
+                (name, Effect::KeepsVersion)
+            }
+        });
+        let refused = verdicts.find(|(_, effect)| *effect != Effect::Delivers);
+        return refused.unwrap_or((client, Effect::Delivers));
     }
     if held.is_none() && absent.has_consumed(client, server) {
-        return (client, Effect::Delivers);
+        return (client, absent.effect_of(&key(link)));
     }
     let Some(held) = held.filter(|held| held.bindings.contains_key(server)) else {
         return (client, Effect::KeepsVersion);

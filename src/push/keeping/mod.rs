@@ -140,6 +140,9 @@ impl<'a> Keeping<'a> {
     ) -> Result<Self, StoreError> {
         let composer = Composer::new(mesh, Arc::clone(sources));
         let frozen = frozen_versions::refusals(&composer, mesh, deploy, state)?;
+        if deploy.scope.restarted().is_none() {
+            absent::record_exposures(mesh, state);
+        }
         let absent = Absent::load(mesh, deploy.recovers, state)?;
         let mut keeping = Self {
             scope: deploy.scope.clone(),

@@ -1,17 +1,28 @@
 //! Refuses the route of paths that the access rules of their parent do not cover.
 
-use super::absent::Absent;
+use super::absent::{Absent, Exposure};
 use super::refusals::{Effect, Refusal};
 use crate::compose::World;
 use crate::mesh::Service;
 use crate::state::steps::GUARDED_MARKER;
-use crate::types::FindingKind;
+use crate::types::{FindingKind, ServiceName};
 
 pub(super) fn find(world: &World<'_>, absent: &Absent) -> Vec<Refusal> {
     let services = world.mesh.services.values();
     services
         .filter_map(|service| refusal(world, absent, service))
         .collect()
+}
+
+pub(super) fn exposures(world: &World<'_>) -> Vec<Exposure> {
+    let refusals = find(world, &Absent::default()).into_iter();
+    refusals
+        .map(|one| (key(&one.service), one.effect == Effect::Delivers))
+        .collect()
+}
+
+fn key(route: &ServiceName) -> String {
+    format!("route {route}")
 }
 
 fn refusal(world: &World<'_>, absent: &Absent, service: &Service) -> Option<Refusal> {
@@ -22,9 +33,11 @@ fn refusal(world: &World<'_>, absent: &Absent, service: &Service) -> Option<Refu
     let (name, under) = (&service.name, route.under.as_ref()?);
     let machines = world.mesh.nodes.keys().map(|node| world.machine(node));
     let mut deployed = machines.filter_map(|machine| machine.holds(name));
-    let is_lost = absent.contains(name) && deployed.clone().next().is_none();
+    let returns = absent.contains(name)
+        && deployed.clone().next().is_none()
+        && absent.effect_of(&key(name)) == Effect::Delivers;
     let (effect, result) =
-        if is_lost || deployed.any(|held| held.command(name, GUARDED_MARKER).is_none()) {
+        if returns || deployed.any(|held| held.command(name, GUARDED_MARKER).is_none()) {
             (Effect::Delivers, "every visitor reaches")
         } else {
             (Effect::Freezes, "no push delivers this route of")

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::absent::Absent;
+use super::absent::{Absent, Exposure};
 use super::refusals::{Effect, Refusal};
 use crate::compose::World;
 use crate::compose::sources::source_paths;
@@ -47,6 +47,29 @@ fn consumers<'a>(
     assigned.filter_map(move |service| Some((service, &service.consumes.get(provider)?.wants)))
 }
 
+pub(super) fn exposures(world: &World<'_>) -> Vec<Exposure> {
+    let mut all = Vec::new();
+    let providers = world.mesh.services.values();
+    for provider in providers.filter(|service| is_unshared_redis(service)) {
+        let provider = &provider.name;
+        all.extend(
+            consumers(world.mesh, provider).filter_map(|(service, wants)| {
+                let queue = queue_of(wants)?;
+                let is_deployed = effect_on(world, service, provider, queue) == Effect::Delivers;
+                Some((key(&service.name, provider, queue), is_deployed))
+            }),
+        );
+    }
+    all
+}
+
+fn key(name: &ServiceName, provider: &ServiceName, (_, database, prefix): Queue<'_>) -> String {
+    format!(
+        "queue {name} {provider} {database} {}",
+        prefix.unwrap_or_default()
+    )
+}
+
 /// A recovery may have lost the store, which knew that the queue was shared already.
 pub(super) fn shared_queues(world: &World<'_>, recovers: bool, absent: &Absent) -> Vec<Refusal> {
     if recovers {
@@ -59,7 +82,7 @@ pub(super) fn shared_queues(world: &World<'_>, recovers: bool, absent: &Absent) 
         let users = consumers(world.mesh, provider).filter_map(|(service, wants)| {
             let queue = queue_of(wants)?;
             let effect = if absent.has_consumed(&service.name, provider) {
-                Effect::Delivers
+                absent.effect_of(&key(&service.name, provider, queue))
             } else {
                 effect_on(world, service, provider, queue)
             };
