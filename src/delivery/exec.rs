@@ -89,7 +89,7 @@ impl Couriers {
         Ok(())
     }
 
-    /// Copies the command's standard output to `output`. Returns the exit code and the last 16 KiB of standard error.
+    /// Copies the command's standard output to `output`. Returns the exit code and the end of standard error.
     pub(crate) fn exec_raw(
         &self,
         target: &Target,
