@@ -36,7 +36,7 @@ impl<'a> Ledger<'a> {
         let mut records = self.records.clone();
         change(&mut records);
         let update = DeploymentUpdate {
-            data: Some(records.clone()),
+            data: Some(Box::new(records.clone())),
             ..DeploymentUpdate::default()
         };
         self.store.commit(&[Change::Deployments(update)])?;

@@ -305,7 +305,7 @@ pub(crate) fn record(
         known.extend(names);
     }
     let update = DeploymentUpdate {
-        data: Some(records),
+        data: Some(Box::new(records)),
         ..DeploymentUpdate::default()
     };
     store.commit(&[Change::Deployments(update)])

@@ -187,7 +187,7 @@ pub(crate) fn keep_data_record(loaded: &Loaded, state: &State) -> Option<Change>
     let data = with_known_copies(&loaded.mesh, state);
     (data != state.deployments.data).then(|| {
         Change::Deployments(DeploymentUpdate {
-            data: Some(data),
+            data: Some(Box::new(data)),
             ..DeploymentUpdate::default()
         })
     })

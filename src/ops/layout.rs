@@ -76,7 +76,7 @@ pub(crate) fn release(
         }
     }
     Ok(Change::Deployments(DeploymentUpdate {
-        data: Some(records),
+        data: Some(Box::new(records)),
         ..DeploymentUpdate::default()
     }))
 }

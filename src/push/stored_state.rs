@@ -245,7 +245,7 @@ impl<'a> StoredState<'a> {
     pub fn set_data(&mut self, records: DataRecords) {
         if records != self.state.deployments.data {
             self.state.edit().deployments.data.clone_from(&records);
-            self.deployment_update.data = Some(records);
+            self.deployment_update.data = Some(Box::new(records));
         }
     }
 

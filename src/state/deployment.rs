@@ -35,7 +35,7 @@ pub struct DeploymentUpdate {
     pub(crate) services: BTreeMap<ServiceName, Option<Deployment>>,
     pub(crate) catalog: Option<Chunks>,
     pub(crate) drains: Option<OpenDrains>,
-    pub(crate) data: Option<DataRecords>,
+    pub(crate) data: Option<Box<DataRecords>>,
     pub(crate) health: Option<HealthRecords>,
     pub(crate) images: Option<super::images::ImageRecords>,
     pub(crate) maintenance: Option<Windows>,

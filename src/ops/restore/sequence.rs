@@ -170,7 +170,7 @@ fn track_loss(
     if is_recovering != records.is_recovering {
         records.is_recovering = is_recovering;
         store.commit(&[Change::Deployments(DeploymentUpdate {
-            data: Some(records),
+            data: Some(Box::new(records)),
             ..DeploymentUpdate::default()
         })])?;
     }

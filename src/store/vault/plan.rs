@@ -281,7 +281,7 @@ impl<'v, 'r> Plan<'v, 'r> {
             }
         };
         let data = DataAndHealth {
-            records: update.data.clone().unwrap_or(earlier.records),
+            records: update.data.clone().map_or(earlier.records, |data| *data),
             health: update.health.clone().unwrap_or(earlier.health),
         };
         let changed = DataRecord {
