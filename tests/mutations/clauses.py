@@ -94,7 +94,7 @@ CLAUSES = [
     ("mint: not for a consumer on no machine", MINT, "!service.nodes.is_empty()", ALWAYS),
     ("mint: only what is lacking", MINT, ".map(|(_, id)| id)\n        .filter(|id| lacks(provisions, id))", ".map(|(_, id)| id)\n        .filter(|id| MUT || lacks(provisions, id))"),
     ("mint: stored before anything is sent", "src/push/accounts/mint.rs", "self.state.commit_in_batches(changes)?;", skipped()),
-    ("attempts are recorded", SEND, "stored_contents(&requests).chain(attempts)", "OLD.filter(|_| !MUT)"),
+    ("attempts are recorded", SEND, "contents.chain(attempts)", "OLD.filter(|_| !MUT)"),
 
     ("attempts: none for a machine that is not behind", "src/push/rounds/composition.rs", "if !needs_send {", "if !MUT && !needs_send {"),
     ("attempts: what they bring is gone no more", SENT, "self.forgotten = gone;", "self.forgotten = gone;\n        if MUT { self.forgotten.extend(again.iter().cloned()); }"),
