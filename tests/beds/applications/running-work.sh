@@ -150,6 +150,8 @@ grid 4 push --behind
 says 'persist = ["from-start"]'
 at box cp /srv/from-start "$start_file"
 release third
+# A process counts as unhealthy for 10 seconds after a crash.
+sleep 11
 seen "after a crash, a file that a request had changed stopped a version, and the worker's own file did not"
 
 # These names precede `app`.
