@@ -363,6 +363,43 @@ fn a_new_service_with_the_path_of_a_removed_one_waits_for_its_files() {
 }
 
 #[test]
+fn a_revoked_or_lost_service_is_not_taken_for_the_successor_of_a_removed_one() {
+    let blog = "[services.blog]\nnode = 'n'\npersist = ['uploads/']\n";
+    for event in ["revoked", "issued", "lost"] {
+        let bench = one_service(&format!(
+            "persist = ['uploads/']\nconsumes.db.test_login = false\n\
+             [nodes.n]\ncourier = 'local'\nroot = 'n'\naddress = 'data'\n[services.db]\nnode = 'n'\n\
+             provides = {{ kind = 'custom', port = 1, template = 'list', load = ['true'], check = ['true'] }}\n{blog}"
+        ));
+        bench.file("list", "");
+        bench.grid(&["push", "--all"]).exits(0);
+        bench.file(&of_app("uploads/photo"), "mine");
+        bench.file("n/current/services/blog/uploads/post", "other");
+        if event == "lost" {
+            bench.grid(&["backup", "--all", "backups"]).exits(0);
+            std::fs::remove_dir_all(bench.path("m")).unwrap();
+            bench.edit(blog, "");
+            let recovery = ["restore", "--all", "backups", "--yes"];
+            let result = bench.grid(&recovery).exits(4);
+            result.prints("failed to restore blog: it is no longer declared");
+            assert_eq!(bench.read(&of_app("uploads/photo")), "mine");
+        } else {
+            bench.grid(&["revoke", "db/app", "--yes"]).exits(0);
+            bench.grid(&["push", "--all"]).exits(0);
+            bench.edit(blog, "");
+            if event == "revoked" {
+                bench.grid(&["push", "--all"]).exits(0);
+            }
+            bench.grid(&["issue", "db/app"]).exits(0);
+        }
+        bench.grid(&["push", "--all"]).exits(0);
+        assert_eq!(bench.read(&of_app("uploads/photo")), "mine", "{event}");
+        assert_eq!(bench.read("n/data/blog/uploads/post"), "other", "{event}");
+        assert!(!bench.path("n/current/services/blog").exists(), "{event}");
+    }
+}
+
+#[test]
 fn a_new_service_starts_if_the_removed_one_has_no_files_or_other_paths() {
     for path in ["uploads/", "media/"] {
         let bench = deployed("['uploads/']");

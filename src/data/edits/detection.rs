@@ -70,7 +70,11 @@ pub(crate) fn find(
                 suspects.extend(detector.relocated_broker(service));
             }
             None => {
-                suspects.extend(detector.replacements(service));
+                let mut replacements = detector.replacements(service);
+                if recovers || may_have_been_revoked(state, service) {
+                    replacements.retain(|one| !detector.returns_to_own_data(service, &one.edit));
+                }
+                suspects.extend(replacements);
                 if !recovers {
                     suspects.extend(detector.dropped_while_revoked(service));
                 }
@@ -83,6 +87,12 @@ pub(crate) fn find(
         suspects.push(lost);
     }
     suspects
+}
+
+fn may_have_been_revoked(state: &State, service: &Service) -> bool {
+    let providers = service.consumes.keys();
+    let mut accounts = providers.filter_map(|name| state.provisions.get(name, &service.name));
+    accounts.any(|account| account.is_revoked() || account.may_be_reissued())
 }
 
 /// A record of each path that a revoked service still declares. Its list leaves the store with its release.
@@ -399,6 +409,22 @@ impl Detector<'_> {
         bindings
             .all(|bound| bound.nodes.contains(&node))
             .then(|| Suspect::new(service, Edit::Broker { node }, sources.collect()))
+    }
+
+    /// Whether `service` has data of the kind that the replacement `edit` would leave. A wait that has begun goes on.
+    fn returns_to_own_data(&self, service: &Service, edit: &Edit) -> bool {
+        let records = self.records();
+        if let Some(Verdict::Waits(_)) = records.verdict(&service.name, edit) {
+            return false;
+        }
+        match edit {
+            Edit::Replacement {
+                database: Some(left),
+                ..
+            } => declared_databases(service)
+                .any(|own| own.provider == left.provider && self.copy_of(&own).is_some()),
+            _ => (records.services.get(&service.name)).is_some_and(|data| !data.copies.is_empty()),
+        }
     }
 
     /// The removed services that the new `service` may be under another name.
