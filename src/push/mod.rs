@@ -196,7 +196,7 @@ pub struct DeployOptions {
     /// The refusals that only the caller can find.
     pub(crate) refusals: Vec<refusals::Refusal>,
     /// Whether the push is part of `grid restore --all`.
-    pub(crate) recovers: bool,
+    pub recovers: bool,
     pub(crate) data: DataOptions,
     /// Whether the names of images keep their stored IDs, as they must for a rollback or a restart.
     pub(crate) keeps_image_names: bool,

@@ -1,10 +1,10 @@
 //! Open ports, clear text and shared queues, with machines in memory. The bed `upgrade-exposed` has real ones.
 
-use grid::testing::push::{DryRunDispatch, Verdict};
+use grid::testing::push::{DeployOptions, DryRunDispatch, Verdict};
 use grid::testing::store::MemoryStore;
 use grid::testing::types::{Era, StoreId};
 
-use super::neighbours::mocked::push;
+use super::neighbours::mocked::{push, push_with};
 use crate::support::Bench;
 
 const MESH: &str = "mesh.name = 'prod'
@@ -255,4 +255,38 @@ fn another_application_enters_a_queue_only_if_that_is_shared() {
         "app@box",
         true,
     );
+}
+
+#[test]
+fn a_recovery_brings_back_an_open_route_only_if_it_was_deployed() {
+    let path = (
+        "[services.app]",
+        "[services.shop]\nnode = 'box'\nrun.web = ['shop']\n\
+         web = { under = 'app', paths = ['/cart'], port = 8001 }\n[services.app]",
+    );
+    let password = (
+        "port = 8000",
+        "port = 8000, haproxy = ['http-request auth']",
+    );
+    let repeated = (
+        "port = 8001",
+        "port = 8001, haproxy = ['http-request auth']",
+    );
+    for was_open in [true, false] {
+        let mut site = Site::deployed(&[path]);
+        if was_open {
+            assert_eq!(site.push(&[password]).0, Verdict::Incomplete);
+        } else {
+            assert_eq!(site.push(&[password, repeated]).0, Verdict::Done);
+            site.bench.edit(repeated.1, repeated.0);
+        }
+        site.store.state.fleet.remove("box");
+        let mut recovery = DeployOptions::default();
+        recovery.recovers = true;
+        push_with(&site.bench, &mut site.store, &mut DryRunDispatch, recovery);
+        let services = site.store.state.fleet["box"].services();
+        let names: Vec<_> = services.map(|(name, _)| name.as_str()).collect();
+        assert!(names.contains(&"app-web"), "{names:?}");
+        assert_eq!(names.contains(&"shop-web"), was_open, "{names:?}");
+    }
 }

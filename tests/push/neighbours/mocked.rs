@@ -70,6 +70,15 @@ impl Dispatch for Refusing {
 }
 
 pub fn push(bench: &Bench, store: &mut MemoryStore, couriers: &mut dyn Dispatch) -> Verdict {
+    push_with(bench, store, couriers, DeployOptions::default())
+}
+
+pub fn push_with(
+    bench: &Bench,
+    store: &mut MemoryStore,
+    couriers: &mut dyn Dispatch,
+    mut deploy: DeployOptions,
+) -> Verdict {
     let directory = camino::Utf8PathBuf::try_from(bench.path(".")).unwrap();
     let loaded = grid::testing::mesh::load(&directory).unwrap();
     let no_identity = Box::new(|| Err(IdentityError::NoHome));
@@ -89,7 +98,6 @@ pub fn push(bench: &Bench, store: &mut MemoryStore, couriers: &mut dyn Dispatch)
         gate: Gate::default(),
         hear: &mut |_| {},
     };
-    let mut deploy = DeployOptions::default();
     deploy.keeps_all_versions = true;
     grid::testing::push::push_with(&loaded.mesh, &options, deploy, ports)
         .unwrap()
