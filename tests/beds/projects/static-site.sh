@@ -43,10 +43,12 @@ expect one page /
 expect about page /about
 expect docs page /docs/
 expect "301 /docs/" answer /docs '%{http_code} %header{location}'
-for path in /missing /.env /mesh.toml /app.env /grid_nginx.conf; do
+for path in /missing /.env /mesh.toml /grid_nginx.conf; do
   expect 404 answer $path '%{http_code}'
   expect lost page $path
 done
+# The balancer answers for grid's credentials.
+expect 404 answer /app.env '%{http_code}'
 tag=$(answer / '%header{etag}')
 echo two >index.html
 grid 0 push --all

@@ -28,7 +28,7 @@ END
 }
 add_machine() { printf '[nodes.%s]\naddress = "%s"\nuser = "root"\nfirewall = false\n' "$1" "$(address "$1")" >>"$MESH/mesh.toml"; }
 unit_state() { at box sh -c "systemctl is-enabled $1; systemctl is-active $1" | xargs; }
-new_mesh_with_tables() { new_mesh "$1" && edit_mesh '/^\[nodes\]/d; s/^box = { \(.*\), \(.*\) }/[nodes.box]\n\1\n\2/'; }
+new_mesh_with_tables() { new_mesh "$1" && edit_mesh '/^\[nodes\]/d; /^box = /{s/, /\n/g; s/box = { \(.*\) }/[nodes.box]\n\1/}'; }
 
 web_servers() {
   new_mesh ports < <(site_service shop 'domains = ["shop.example"], https = false' && echo 'packages = ["apache2"]')

@@ -21,7 +21,7 @@ quoted() { printf '"%s",' "$@"; }
 
 declare_site() { # KEYS OF `web`
   {
-    printf '[mesh]\nname = "shop"\n[defaults]\nuser = "root"\nfirewall = false\n[nodes]\n'
+    printf 'defaults = { user = "root", firewall = false }\n[mesh]\nname = "shop"\n[nodes]\n'
     for name in "${MACHINES[@]:1}"; do echo "$name = { address = \"$(address "$name")\" }"; done
     cat <<END
 [services.db]
