@@ -152,11 +152,6 @@ impl Provision {
         self.newest.state == State::Revoked
     }
 
-    /// Whether the account may have been revoked and issued again. A revoked generation is pruned, so only the number tells.
-    pub(crate) fn may_be_reissued(&self) -> bool {
-        self.newest.generation.number > 1
-    }
-
     /// Whether the newest generation may have been minted at or before `time`. Without a date, it counts as being as old
     /// as its store.
     pub(crate) fn is_minted_by(&self, time: Timestamp) -> bool {

@@ -362,23 +362,56 @@ fn a_new_service_with_the_path_of_a_removed_one_waits_for_its_files() {
     }
 }
 
+/// `app` runs on m, and its provider on n.
+fn consumer_with_uploads(more: &str) -> Bench {
+    let bench = one_service(&format!(
+        "persist = ['uploads/']\nconsumes.db.test_login = false\n\
+         [nodes.n]\ncourier = 'local'\nroot = 'n'\naddress = 'data'\n[services.db]\nnode = 'n'\n\
+         provides = {{ kind = 'custom', port = 1, template = 'list', load = ['true'], check = ['true'] }}\n{more}"
+    ));
+    bench.file("list", "");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench
+}
+
+#[test]
+fn a_name_that_returns_to_the_declaration_is_a_new_service() {
+    let bench = consumer_with_uploads("");
+    bench.grid(&["rotate", "db/app"]).exits(0);
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit("[services.app]", "[services.shop]");
+    bench.grid(&["push", "--all"]).exits(0);
+    let photo = "m/current/services/shop/uploads/photo";
+    bench.file(photo, "mine");
+    bench.grid(&["backup", "--all", "backups"]).exits(0);
+    bench.edit("[services.shop]", "[services.app]");
+    for command in [
+        &["restore", "--all", "backups", "--yes"][..],
+        &["push", "--all"],
+    ] {
+        let result = bench.grid(command).exits(4);
+        result.prints("`renamed_from = \"shop\"`");
+        assert_eq!(bench.read(photo), "mine");
+    }
+}
+
 #[test]
 fn a_revoked_or_lost_service_is_not_taken_for_the_successor_of_a_removed_one() {
     let blog = "[services.blog]\nnode = 'n'\npersist = ['uploads/']\n";
-    for event in ["revoked", "issued", "lost"] {
-        let bench = one_service(&format!(
-            "persist = ['uploads/']\nconsumes.db.test_login = false\n\
-             [nodes.n]\ncourier = 'local'\nroot = 'n'\naddress = 'data'\n[services.db]\nnode = 'n'\n\
-             provides = {{ kind = 'custom', port = 1, template = 'list', load = ['true'], check = ['true'] }}\n{blog}"
-        ));
-        bench.file("list", "");
-        bench.grid(&["push", "--all"]).exits(0);
+    for event in ["revoked", "issued", "lost", "lost, and pushed to"] {
+        let bench = consumer_with_uploads(blog);
         bench.file(&of_app("uploads/photo"), "mine");
         bench.file("n/current/services/blog/uploads/post", "other");
-        if event == "lost" {
+        if event.starts_with("lost") {
             bench.grid(&["backup", "--all", "backups"]).exits(0);
             std::fs::remove_dir_all(bench.path("m")).unwrap();
+            if event != "lost" {
+                bench.grid(&["push", "--all"]).exits(4);
+            }
             bench.edit(blog, "");
+            if event != "lost" {
+                bench.grid(&["push", "--all"]).exits(4);
+            }
             let recovery = ["restore", "--all", "backups", "--yes"];
             let result = bench.grid(&recovery).exits(4);
             result.prints("failed to restore blog: it is no longer declared");

@@ -180,6 +180,22 @@ fn a_recovery_starts_the_deployed_connection_and_no_new_one() {
 }
 
 #[test]
+fn a_deployed_connection_returns_on_a_machine_with_another_name() {
+    let bench = exposed();
+    bench.grid(&["backup", "--all", "backups"]).exits(0);
+    std::fs::remove_dir_all(bench.path("m")).unwrap();
+    bench.edit("[nodes.m]", "[nodes.spare]");
+    bench.edit("root = \"m\"", "root = 'spare'");
+    bench.edit("node = \"m\"", "node = 'spare'");
+    let recovery = ["restore", "--all", "backups", "--yes"];
+    bench.grid(&recovery).exits(4).prints("grid forget m");
+    bench.grid(&["forget", "m", "--yes"]).exits(0);
+    bench.grid(&recovery).exits(0);
+    let upload = "spare/current/services/app/uploads/photo";
+    assert_eq!(bench.read(upload), "mine");
+}
+
+#[test]
 fn a_connection_that_was_private_returns_to_no_public_address() {
     for is_lost in [true, false] {
         let bench = consumer_of("data");

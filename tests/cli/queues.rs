@@ -187,3 +187,28 @@ fn a_revocation_lets_no_consumer_into_another_queue() {
     bench.grid(&["push", "--all"]).exits(0);
     assert_eq!(bench.read("m/current/services/app/version"), "v1");
 }
+
+#[test]
+fn a_revoked_consumer_keeps_its_queue() {
+    // The name of the newcomer sorts before that of the queue's owner.
+    let bench = crate::support::one_service(
+        "consumes.queue = { client = 'rq', test_login = false, database = 2 }\n\
+         files = [{ path = 'version', content = 'v1' }]\n\
+         [services.web]\nnode = 'm'\nconsumes.queue = { client = 'rq', test_login = false, database = 1 }\n\
+         [services.queue]\nnode = 'm'\nprovides = { kind = 'redis', host = '127.0.0.1', port = 1, via = ['true'] }",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.grid(&["revoke", "queue/web", "--yes"]).exits(0);
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit("database = 2", "database = 1");
+    for is_issued in [false, true] {
+        if is_issued {
+            bench.grid(&["issue", "queue/web"]).exits(0);
+        }
+        let push = bench.grid(&["push", "--all"]).exits(4);
+        push.prints("app is refused");
+        assert_eq!(bench.path("m/current/services/web").exists(), is_issued);
+        let uri = bench.read("m/current/services/app/bindings/queue/uri");
+        assert!(uri.contains("/2"), "{uri}");
+    }
+}

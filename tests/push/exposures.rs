@@ -272,19 +272,29 @@ fn a_recovery_brings_back_an_open_route_only_if_it_was_deployed() {
         "port = 8001",
         "port = 8001, haproxy = ['http-request auth']",
     );
-    for was_open in [true, false] {
+    for (was_open, node) in [(true, "box"), (false, "box"), (true, "new"), (false, "new")] {
         let mut site = Site::deployed(&[path]);
-        if was_open {
+        if was_open && node == "new" {
+            // No push has recorded this exposure.
+            site.bench.edit(password.0, password.1);
+        } else if was_open {
             assert_eq!(site.push(&[password]).0, Verdict::Incomplete);
         } else {
             assert_eq!(site.push(&[password, repeated]).0, Verdict::Done);
             site.bench.edit(repeated.1, repeated.0);
         }
-        site.store.state.fleet.remove("box");
-        let mut recovery = DeployOptions::default();
-        recovery.recovers = true;
-        push_with(&site.bench, &mut site.store, &mut DryRunDispatch, recovery);
-        let services = site.store.state.fleet["box"].services();
+        let declaration = site.bench.read("mesh.toml").replace("box", node);
+        site.bench.file("mesh.toml", &declaration);
+        // The second run follows the loss, or `grid forget`.
+        for is_lost in [false, true] {
+            if is_lost {
+                site.store.state.fleet.remove("box");
+            }
+            let mut recovery = DeployOptions::default();
+            recovery.recovers = true;
+            push_with(&site.bench, &mut site.store, &mut DryRunDispatch, recovery);
+        }
+        let services = site.store.state.fleet[node].services();
         let names: Vec<_> = services.map(|(name, _)| name.as_str()).collect();
         assert!(names.contains(&"app-web"), "{names:?}");
         assert_eq!(names.contains(&"shop-web"), was_open, "{names:?}");

@@ -1,6 +1,7 @@
 //! Compares the declaration with the acknowledged releases.
 
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 
 use super::paths::{DeployedPaths, is_within, parse_path};
 use crate::compose::rules::data::{destination, is_data_server, place_on};
@@ -70,11 +71,7 @@ pub(crate) fn find(
                 suspects.extend(detector.relocated_broker(service));
             }
             None => {
-                let mut replacements = detector.replacements(service);
-                if recovers || may_have_been_revoked(state, service) {
-                    replacements.retain(|one| !detector.returns_to_own_data(service, &one.edit));
-                }
-                suspects.extend(replacements);
+                suspects.extend(detector.replacements(service));
                 if !recovers {
                     suspects.extend(detector.dropped_while_revoked(service));
                 }
@@ -89,10 +86,17 @@ pub(crate) fn find(
     suspects
 }
 
-fn may_have_been_revoked(state: &State, service: &Service) -> bool {
-    let providers = service.consumes.keys();
-    let mut accounts = providers.filter_map(|name| state.provisions.get(name, &service.name));
-    accounts.any(|account| account.is_revoked() || account.may_be_reissued())
+/// The services with data that machines have had since their names entered the declaration.
+pub(crate) fn established(mesh: &Mesh, state: &State) -> BTreeSet<ServiceName> {
+    let known = &state.deployments.data.established;
+    let services = mesh.services.values().filter(|one| may_have_data(one));
+    let mut names: BTreeSet<_> = services.map(|service| service.name.clone()).collect();
+    names.retain(|name| known.contains(name) || instances(&state.fleet, name).next().is_some());
+    names
+}
+
+fn may_have_data(service: &Service) -> bool {
+    !service.persist.is_empty() || declared_databases(service).next().is_some()
 }
 
 /// A record of each path that a revoked service still declares. Its list leaves the store with its release.
@@ -411,31 +415,16 @@ impl Detector<'_> {
             .then(|| Suspect::new(service, Edit::Broker { node }, sources.collect()))
     }
 
-    /// Whether `service` has data of the kind that the replacement `edit` would leave. A wait that has begun goes on.
-    fn returns_to_own_data(&self, service: &Service, edit: &Edit) -> bool {
-        let records = self.records();
-        if let Some(Verdict::Waits(_)) = records.verdict(&service.name, edit) {
-            return false;
-        }
-        match edit {
-            Edit::Replacement {
-                database: Some(left),
-                ..
-            } => declared_databases(service)
-                .any(|own| own.provider == left.provider && self.copy_of(&own).is_some()),
-            _ => (records.services.get(&service.name)).is_some_and(|data| !data.copies.is_empty()),
-        }
-    }
-
     /// The removed services that the new `service` may be under another name.
     fn replacements(&self, service: &Service) -> Vec<Suspect> {
-        if service.persist.is_empty() && declared_databases(service).next().is_none() {
+        let established = &self.state.deployments.data.established;
+        if !may_have_data(service) || established.contains(&service.name) {
             return Vec::new();
         }
         let declared = &self.mesh.services;
         let machines = self.state.fleet.values();
         let deployed = machines.flat_map(|machine| machine.services().map(|(name, _)| name));
-        let mut removed: std::collections::BTreeSet<_> = deployed.collect();
+        let mut removed: BTreeSet<_> = deployed.collect();
         removed.retain(|old| {
             let mut heirs = declared.values().flat_map(|other| &other.renamed_from);
             !declared.contains_key(*old) && heirs.all(|name| name != *old)

@@ -8,7 +8,7 @@ pub(crate) mod messages;
 mod paths;
 mod withholding;
 
-pub(crate) use self::detection::{Suspect, find, is_declared, revoked_paths};
+pub(crate) use self::detection::{Suspect, established, find, is_declared, revoked_paths};
 pub(crate) use self::paths::{DeployedPaths, is_within};
 pub(crate) use self::withholding::{
     add_dropped_paths, with_deployed_providers, withhold, withhold_recorded,

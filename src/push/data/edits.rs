@@ -106,8 +106,10 @@ pub(in crate::push) fn review(
         }
     }
     verdicts.extend(edits::revoked_paths(declared, state, &paths));
+    let established = edits::established(declared, state);
     state.edit_data(|records| {
         records.edits = verdicts;
+        records.established = established;
         tracking::end_unassigned_waits(declared, records);
     });
     let mesh = reviewed.mesh.as_ref().unwrap_or(declared);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::refusals::Effect;
 use super::{clear_text, open_paths, shared_redis};
 use crate::mesh::{Mesh, Service};
-use crate::provision::{Provision, Provisions};
+use crate::provision::Provisions;
 use crate::push::stored_state::StoredState;
 use crate::push::versions::Catalog;
 use crate::state::sent::Machine;
@@ -88,12 +88,12 @@ impl Absent {
     }
 }
 
-/// Whether `service` may have been revoked and issued again.
+/// Whether `service` may have been revoked and issued again. A revoked generation is pruned, so only the number tells.
 pub(super) fn has_later_account(service: &Service, provisions: &Provisions) -> bool {
     let providers = service.consumes.keys();
     let mut accounts = providers.filter_map(|provider| provisions.get(provider, &service.name));
     accounts.clone().all(|account| !account.is_revoked())
-        && accounts.any(Provision::may_be_reissued)
+        && accounts.any(|account| account.newest().generation.number > 1)
 }
 
 /// Only a recovery takes a new machine for the replacement of a lost one.

@@ -46,12 +46,29 @@ pub(super) fn find(world: &World<'_>, absent: &Absent) -> Vec<Refusal> {
 }
 
 pub(super) fn exposures(world: &World<'_>) -> Vec<Exposure> {
-    let mut all = Vec::new();
+    let mut all = BTreeMap::new();
     for_each_connection(world.mesh, |link, from, to| {
-        let (_, effect) = judge(world, &Absent::default(), link, from, to);
-        all.push((key(link), effect == Effect::Delivers));
+        let is_deployed = all
+            .entry(key(link))
+            .or_insert_with(|| is_in_clear_anywhere(world, link));
+        *is_deployed |= judge(world, &Absent::default(), link, from, to).1 == Effect::Delivers;
     });
-    all
+    all.into_iter().collect()
+}
+
+/// Includes the machines that have left the declaration, as a lost one does when its replacement has another name.
+fn is_in_clear_anywhere(world: &World<'_>, link: &Link<'_>) -> bool {
+    let (client, server) = (&link.client.name, link.server);
+    let mut servers = world.fleet.iter();
+    servers.any(|(to, machine)| {
+        let mut public = machine.addresses().filter(|address| is_public(address));
+        machine.holds(server).is_some()
+            && public.any(|address| {
+                let others = world.fleet.iter().filter(|(from, _)| *from != to);
+                let mut clients = others.filter_map(|(_, other)| other.holds(client));
+                clients.any(|held| !link.has_binding || held.is_told_host(client, server, address))
+            })
+    })
 }
 
 fn key(link: &Link<'_>) -> String {

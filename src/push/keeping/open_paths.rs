@@ -32,16 +32,28 @@ fn refusal(world: &World<'_>, absent: &Absent, service: &Service) -> Option<Refu
         .filter(|route| route.is_left_open())?;
     let (name, under) = (&service.name, route.under.as_ref()?);
     let machines = world.mesh.nodes.keys().map(|node| world.machine(node));
-    let mut deployed = machines.filter_map(|machine| machine.holds(name));
+    let mut deployed: Vec<_> = machines.filter_map(|machine| machine.holds(name)).collect();
+    if deployed.is_empty() {
+        // The replacement of a lost machine may have another name.
+        deployed.extend(
+            world
+                .fleet
+                .values()
+                .filter_map(|machine| machine.holds(name)),
+        );
+    }
     let returns = absent.contains(name)
-        && deployed.clone().next().is_none()
+        && deployed.is_empty()
         && absent.effect_of(&key(name)) == Effect::Delivers;
-    let (effect, result) =
-        if returns || deployed.any(|held| held.command(name, GUARDED_MARKER).is_none()) {
-            (Effect::Delivers, "every visitor reaches")
-        } else {
-            (Effect::Freezes, "no push delivers this route of")
-        };
+    let (effect, result) = if returns
+        || deployed
+            .iter()
+            .any(|held| held.command(name, GUARDED_MARKER).is_none())
+    {
+        (Effect::Delivers, "every visitor reaches")
+    } else {
+        (Effect::Freezes, "no push delivers this route of")
+    };
     Some(Refusal {
         service: name.clone(),
         effect,

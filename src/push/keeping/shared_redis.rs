@@ -89,8 +89,12 @@ pub(super) fn shared_queues(world: &World<'_>, recovers: bool, absent: &Absent) 
             Some((service, queue, effect))
         });
         let mut users: Vec<_> = users.collect();
-        // A queue belongs to the application that has it already.
-        users.sort_by_key(|(.., effect)| *effect != Effect::Delivers);
+        // A queue belongs to the application that has it already, or had it until a revocation.
+        let recorded = &world.deployments.data.exposures;
+        users.sort_by_cached_key(|&(service, queue, effect)| {
+            let has_had_it = recorded.contains(&key(&service.name, provider, queue));
+            (effect != Effect::Delivers, !has_had_it)
+        });
         for &(service, queue, effect) in &users {
             let owner = users.iter().find(|(_, other, _)| *other == queue);
             let Some((owner, ..)) =
