@@ -77,11 +77,11 @@ summarize_unsaved() {
 }
 # Prints the files of the selected directory that are newer than its deployment, and are not delivered.
 print_unsaved_files() {
-	local path cache_test caches since="$record.time"
+	local path cache_test caches since="$record.time" list="$root/current/commands/$svc/persist"
 	[ ! "$record.started" -nt "$since" ] || since=$record.started
 	read_caches "$root/current"
 	# shellcheck disable=SC2013 # IFS is a newline
-	for path in $(cut -sf3 "$root/current/commands/$svc/persist"); do caches=$caches$nl/$path; done
+	[ ! -f "$list" ] || for path in $(cut -sf3 "$list"); do caches=$caches$nl/$path; done
 	build_cache_test
 	cd "$directory" && timeout 20 find . ! -path . $cache_test -prune -o -type f -newer "$since" -print |
 		awk -v home="./services/$svc" 'FILENAME != "-" { delivered[substr($0, 67)]; next }
@@ -116,7 +116,8 @@ print_unsaved_warning() ( # SERVICE
 	set -f
 	exec 2>/dev/null
 	locate_directory "$root/current" && [ -f "$record.time" ] && [ ! -f "$directory/.container" ] || exit 0
-	unsaved=$({ print_stray_data "$root/current"; print_unsaved_files; } | summarize_unsaved)
+	unsaved=$(print_stray_data "$root/current"; print_unsaved_files)
+	[ "$unsaved" ] && unsaved=$(say "$unsaved" | summarize_unsaved)
 	[ -z "$unsaved" ] ||
 		say "backups omit the files that $svc has written in $unsaved, and a new version would lack them;${tab}add each to \`persist\` or \`caches\`"
 )
