@@ -111,5 +111,7 @@ push
 put shop first 1
 for case in ${CASES:-failing_neighbour lost_mark conflicting_account unreachable_provider $KIND_CASES}; do
   "$case"
+  # The next case's consumer would wait for the database of one that leaves in the same push.
+  push
   returns 1 get shop first
 done
