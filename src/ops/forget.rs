@@ -6,9 +6,12 @@ use super::identities::valid_certificate_warning;
 use crate::compose::rules::identities::in_use;
 use crate::compose::site;
 use crate::compose::tunnel::has_tunnel;
+use crate::data::edits::established;
 use crate::data::inventory::deployed_kind;
 use crate::data::tracking::with_known_copies;
 use crate::mesh::{Loaded, Mesh, Move, SITE_SERVICE};
+use crate::push::deployed_exposures;
+use crate::state::data::DataRecords;
 use crate::state::deployment::DeploymentUpdate;
 use crate::state::sent::{Machine, Sent};
 use crate::store::{Change, State, Touch, Touched};
@@ -182,9 +185,13 @@ pub(crate) fn unfinished_handover<'a>(
     Some((new_name, service))
 }
 
-/// Records where the data is before the machines that show it are forgotten.
+/// Records where the data is, and what a recovery may bring back, before the machines that show it are forgotten.
 pub(crate) fn keep_data_record(loaded: &Loaded, state: &State) -> Option<Change> {
-    let data = with_known_copies(&loaded.mesh, state);
+    let data = DataRecords {
+        established: established(&loaded.mesh, state),
+        exposures: deployed_exposures(&loaded.mesh, state),
+        ..with_known_copies(&loaded.mesh, state)
+    };
     (data != state.deployments.data).then(|| {
         Change::Deployments(DeploymentUpdate {
             data: Some(Box::new(data)),

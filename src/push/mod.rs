@@ -107,7 +107,7 @@ pub(crate) use images::execution::pending_images;
 use inputs::Inputs;
 pub(crate) use isolation::{outcomes, remedies::rollback_hints};
 use keeping::Keeping;
-pub(crate) use keeping::{Scope, refusals};
+pub(crate) use keeping::{Scope, deployed_exposures, refusals};
 pub(crate) use logins::probe::probe_logins;
 pub(crate) use remote::Remote;
 pub(crate) use report::job_waits::job_waits;

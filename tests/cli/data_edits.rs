@@ -396,21 +396,44 @@ fn a_name_that_returns_to_the_declaration_is_a_new_service() {
 }
 
 #[test]
+fn a_service_that_takes_the_name_of_an_unassigned_one_waits_for_its_files() {
+    let shop = "[services.shop]\nnodes = ['m']\npersist = ['uploads/']\n";
+    let unassigned = shop.replace("'m'", "");
+    let bench = consumer_with_uploads(shop);
+    bench.edit(shop, &unassigned);
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.file(&of_app("uploads/photo"), "mine");
+    bench.edit(&unassigned, "");
+    bench.edit("[services.app]", "[services.shop]");
+    let push = bench.grid(&["push", "--all"]).exits(4);
+    push.prints("`renamed_from = \"app\"`");
+    assert_eq!(bench.read(&of_app("uploads/photo")), "mine");
+}
+
+#[test]
 fn a_revoked_or_lost_service_is_not_taken_for_the_successor_of_a_removed_one() {
     let blog = "[services.blog]\nnode = 'n'\npersist = ['uploads/']\n";
-    for event in ["revoked", "issued", "lost", "lost, and pushed to"] {
+    for event in [
+        "revoked",
+        "issued",
+        "lost",
+        "lost, pushed",
+        "lost, forgotten",
+    ] {
         let bench = consumer_with_uploads(blog);
         bench.file(&of_app("uploads/photo"), "mine");
         bench.file("n/current/services/blog/uploads/post", "other");
         if event.starts_with("lost") {
             bench.grid(&["backup", "--all", "backups"]).exits(0);
             std::fs::remove_dir_all(bench.path("m")).unwrap();
-            if event != "lost" {
+            if event == "lost, pushed" {
                 bench.grid(&["push", "--all"]).exits(4);
             }
             bench.edit(blog, "");
-            if event != "lost" {
-                bench.grid(&["push", "--all"]).exits(4);
+            match event {
+                "lost, pushed" => _ = bench.grid(&["push", "--all"]).exits(4),
+                "lost, forgotten" => _ = bench.grid(&["forget", "m", "--yes"]).exits(0),
+                _ => {}
             }
             let recovery = ["restore", "--all", "backups", "--yes"];
             let result = bench.grid(&recovery).exits(4);

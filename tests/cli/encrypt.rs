@@ -179,20 +179,43 @@ fn a_recovery_starts_the_deployed_connection_and_no_new_one() {
     }
 }
 
-#[test]
-fn a_deployed_connection_returns_on_a_machine_with_another_name() {
-    let bench = exposed();
+/// Backs up, loses m, and declares a machine with another name for `app`.
+fn replace_machine(bench: &Bench) {
     bench.grid(&["backup", "--all", "backups"]).exits(0);
     std::fs::remove_dir_all(bench.path("m")).unwrap();
     bench.edit("[nodes.m]", "[nodes.spare]");
     bench.edit("root = \"m\"", "root = 'spare'");
     bench.edit("node = \"m\"", "node = 'spare'");
-    let recovery = ["restore", "--all", "backups", "--yes"];
-    bench.grid(&recovery).exits(4).prints("grid forget m");
+}
+
+const RECOVERY: [&str; 4] = ["restore", "--all", "backups", "--yes"];
+
+#[test]
+fn a_deployed_connection_returns_on_a_machine_with_another_name() {
+    for is_forgotten_first in [true, false] {
+        let bench = exposed();
+        replace_machine(&bench);
+        if !is_forgotten_first {
+            bench.grid(&RECOVERY).exits(4).prints("grid forget m");
+        }
+        bench.grid(&["forget", "m", "--yes"]).exits(0);
+        bench.grid(&RECOVERY).exits(0);
+        let upload = "spare/current/services/app/uploads/photo";
+        assert_eq!(bench.read(upload), "mine");
+    }
+}
+
+#[test]
+fn a_connection_within_one_host_does_not_return_on_another() {
+    let bench = consumer_of("data.invalid");
+    bench.edit("[nodes.m]", "[nodes.m]\naddress = \"data.invalid\"");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.file(UPLOAD, "mine");
+    replace_machine(&bench);
+    bench.edit("\"data.invalid\"", "'spare.invalid'");
     bench.grid(&["forget", "m", "--yes"]).exits(0);
-    bench.grid(&recovery).exits(0);
-    let upload = "spare/current/services/app/uploads/photo";
-    assert_eq!(bench.read(upload), "mine");
+    bench.grid(&RECOVERY).exits(4).prints("app is refused");
+    assert!(!bench.path("spare/current/services/app").exists());
 }
 
 #[test]

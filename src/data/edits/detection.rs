@@ -86,10 +86,11 @@ pub(crate) fn find(
     suspects
 }
 
-/// The services with data that machines have had since their names entered the declaration.
+/// The services with data that machines have had since the declaration last assigned them.
 pub(crate) fn established(mesh: &Mesh, state: &State) -> BTreeSet<ServiceName> {
     let known = &state.deployments.data.established;
-    let services = mesh.services.values().filter(|one| may_have_data(one));
+    let assigned = mesh.services.values().filter(|one| !one.nodes.is_empty());
+    let services = assigned.filter(|one| may_have_data(one));
     let mut names: BTreeSet<_> = services.map(|service| service.name.clone()).collect();
     names.retain(|name| known.contains(name) || instances(&state.fleet, name).next().is_some());
     names

@@ -24,20 +24,22 @@ pub(super) struct Absent {
 /// The key of something that the declaration exposes, and whether a machine has it.
 pub(super) type Exposure = (String, bool);
 
-/// Remembers the deployed exposures, since only they may return with an absent service.
-pub(super) fn record_exposures(mesh: &Mesh, state: &mut StoredState<'_>) {
+/// The declared exposures that a machine has or had. Only they may return with an absent service.
+pub(crate) fn deployed_exposures(mesh: &Mesh, state: &State) -> BTreeSet<String> {
     let rules = [
         clear_text::exposures,
         shared_redis::exposures,
         open_paths::exposures,
     ];
-    let exposures: BTreeSet<_> = {
-        let (world, known) = (state.world(mesh), &state.deployments.data.exposures);
-        let declared = rules.iter().flat_map(|rule| rule(&world));
-        declared
-            .filter_map(|(key, is_deployed)| (is_deployed || known.contains(&key)).then_some(key))
-            .collect()
-    };
+    let (world, known) = (state.world(mesh), &state.deployments.data.exposures);
+    let declared = rules.iter().flat_map(|rule| rule(&world));
+    declared
+        .filter_map(|(key, is_deployed)| (is_deployed || known.contains(&key)).then_some(key))
+        .collect()
+}
+
+pub(super) fn record_exposures(mesh: &Mesh, state: &mut StoredState<'_>) {
+    let exposures = deployed_exposures(mesh, state);
     if exposures != state.deployments.data.exposures {
         state.edit_data(|records| records.exposures = exposures);
     }

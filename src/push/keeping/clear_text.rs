@@ -59,13 +59,14 @@ pub(super) fn exposures(world: &World<'_>) -> Vec<Exposure> {
 /// Includes the machines that have left the declaration, as a lost one does when its replacement has another name.
 fn is_in_clear_anywhere(world: &World<'_>, link: &Link<'_>) -> bool {
     let (client, server) = (&link.client.name, link.server);
-    let mut servers = world.fleet.iter();
-    servers.any(|(to, machine)| {
+    let mut servers = world.fleet.values();
+    servers.any(|machine| {
         let mut public = machine.addresses().filter(|address| is_public(address));
         machine.holds(server).is_some()
             && public.any(|address| {
-                let others = world.fleet.iter().filter(|(from, _)| *from != to);
-                let mut clients = others.filter_map(|(_, other)| other.holds(client));
+                let machines = world.fleet.values();
+                let others = machines.filter(|other| other.addresses().all(|own| own != address));
+                let mut clients = others.filter_map(|other| other.holds(client));
                 clients.any(|held| !link.has_binding || held.is_told_host(client, server, address))
             })
     })

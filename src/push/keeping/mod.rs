@@ -24,6 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use self::absent::Absent;
+pub(crate) use self::absent::deployed_exposures;
 use self::refusals::{Effect, Refusal};
 use self::selection::Selection;
 use super::DeployOptions;
