@@ -11,7 +11,6 @@ use crate::data::inventory::deployed_kind;
 use crate::data::tracking::with_known_copies;
 use crate::mesh::{Loaded, Mesh, Move, SITE_SERVICE};
 use crate::push::deployed_exposures;
-use crate::state::data::DataRecords;
 use crate::state::deployment::DeploymentUpdate;
 use crate::state::sent::{Machine, Sent};
 use crate::store::{Change, State, Touch, Touched};
@@ -187,11 +186,11 @@ pub(crate) fn unfinished_handover<'a>(
 
 /// Records where the data is, and what a recovery may bring back, before the machines that show it are forgotten.
 pub(crate) fn keep_data_record(loaded: &Loaded, state: &State) -> Option<Change> {
-    let data = DataRecords {
-        established: established(&loaded.mesh, state),
-        exposures: deployed_exposures(&loaded.mesh, state),
-        ..with_known_copies(&loaded.mesh, state)
-    };
+    let mesh = &loaded.mesh;
+    let mut data = with_known_copies(mesh, state);
+    // The declaration may be in the middle of an edit, so only a push drops entries.
+    data.established.extend(established(mesh, state));
+    data.exposures.extend(deployed_exposures(mesh, state));
     (data != state.deployments.data).then(|| {
         Change::Deployments(DeploymentUpdate {
             data: Some(Box::new(data)),

@@ -206,6 +206,19 @@ fn a_deployed_connection_returns_on_a_machine_with_another_name() {
 }
 
 #[test]
+fn a_deployed_connection_returns_although_its_client_was_unassigned_for_forget() {
+    let bench = exposed();
+    bench.grid(&["push", "--all"]).exits(4).prints(DEPLOYED);
+    replace_machine(&bench);
+    bench.edit("node = 'spare'", "nodes = []");
+    bench.grid(&["forget", "m", "--yes"]).exits(0);
+    bench.edit("nodes = []", "node = 'spare'");
+    bench.grid(&RECOVERY).exits(0);
+    let upload = "spare/current/services/app/uploads/photo";
+    assert_eq!(bench.read(upload), "mine");
+}
+
+#[test]
 fn a_connection_within_one_host_does_not_return_on_another() {
     let bench = consumer_of("data.invalid");
     bench.edit("[nodes.m]", "[nodes.m]\naddress = \"data.invalid\"");
