@@ -19,7 +19,11 @@ relay_output() {
 	[ "$1" -lt 65536 ] || tail_room=32000
 	# The last five lines of a journal may be longer (crashes.sh), which must not displace others.
 	tail_room=$((tail_room + 5 * (max_line_bytes - 500)))
-	[ "$room" -gt 0 ] || { room=0 && exec >"$scratch/held"; }
+	if [ "$room" -le 0 ]; then
+		room=0
+		# A failed "exec" would end this process, and with it the draining.
+		if true >"$scratch/held"; then exec >"$scratch/held"; else exec >/dev/null; fi
+	fi
 	while [ $received -lt 8388608 ] && block=$(dd bs=65536 count=1 5>&- | tr "\000" "?" && echo .) && [ "$block" != . ]; do
 		text=${text%.}$block received=$((received + ${#block}))
 		case $selection$nl$text in

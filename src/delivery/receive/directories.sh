@@ -144,9 +144,8 @@ reuse_directory() {
 		drifted_services="$drifted_services $svc" fresh_services="$fresh_services $svc"
 	fi
 	stop_skipping || return 1
-	find_drift "$releases/$new" "$releases/$new"
+	find_service_drift "$releases/$new" 2>/dev/null
 	for path in $drift; do
-		case $path in "services/$svc/"*) ;; *) continue ;; esac
 		heartbeat unpack
 		source=$staging
 		! exists "$releases/$new/swap/$path" || source=$releases/$new/swap

@@ -24,7 +24,7 @@ write_failed() { fail switch - "$1 cannot be written: ${error:-unknown error}" r
 # Other implementations are applets or links to a multi-call binary.
 detect_gnu_timeout() {
 	local program
-	command -v timeout >&6 && read -r program <&6 || return 0
+	command -v timeout >&5 && read -r program <&5 || return 0
 	case $program in /*) [ -L "$program" ] || [ "$program" -ef "${program%/*}/head" ] || gnu_timeout=1 ;; esac
 }
 # sync cannot be killed, but GNU's timeout kills itself too. BusyBox's execs its command, so a shell does the waiting.

@@ -95,14 +95,16 @@ make_scratch() {
 		for number in 1 2 3 4 5 6 7 8 9 10 11 12; do fifos=$fifos$nl$scratch/output.$number; done
 	mkdir -m 700 "$@" && mkfifo $fifos
 }
-# Descriptor 5 carries the size of a command's output, and 6 the errors that read_error reads.
+# Descriptor 5 carries short answers, such as the size of a command's output, and 6 the errors that read_error reads.
 open_scratch() {
 	delete_leftovers
 	set -- "$scratch"
 	[ "$request_mode" != send ] || set -- "$scratch" "$staging"
 	make_scratch "$@" || error=$({ rm -rf "$scratch" && make_scratch "$@"; } 2>&1) || unusable_root "$error"
-	exec 5<>"$scratch/size" 6<>"$scratch/error"
-	detect_gnu_timeout
 	read_line /proc/sys/kernel/random/uuid
 	end_marker=${first_line:-$request_id$$}
+	exec 5<>"$scratch/size"
+	collect_errors &
+	exec 6>"$scratch/error"
+	detect_gnu_timeout
 }

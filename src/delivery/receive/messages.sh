@@ -80,13 +80,25 @@ report_failure() {
 	for code in $failure_codes; do say "code $code"; done
 	say "fail ${failure_step:-start} $failure_service $failure_text"
 }
-# Reads the first line of error output on descriptor 6 into $error, and fails. This avoids a subshell, but the output
-# must fit in the pipe's buffer.
+# Drains descriptor 6 in the background, so that no amount of errors blocks a step. A file would lose them on a full
+# disk. Answers each $end_marker with the first line before it.
+collect_errors() {
+	local line first=""
+	exec <"$scratch/error" >&5
+	while read -r line; do
+		if [ "$line" = "$end_marker" ]; then
+			printf "%.1000s\n" "$first"
+			first=""
+		elif [ -z "$first" ]; then
+			first=$line
+		fi
+	done
+}
+# Reads the first line of error output on descriptor 6 into $error, and fails. Unlike $(...), this lets a step set
+# variables.
 read_error() {
-	local line
-	echo >&6
-	read -r error <&6
-	[ -z "$error" ] || while read -r line <&6 && [ "$line" ]; do :; done
+	error=""
+	printf "\n%s\n" "$end_marker" >&6 && read -r error <&5
 	return 1
 }
 

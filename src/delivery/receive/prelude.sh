@@ -31,7 +31,7 @@
 #   login_owner                 the login's UID:GID
 #   lock_number                 the number of the lock, once this run holds it
 #   started_at, run_name        this run's time in the log, and its name in set-aside/
-#   end_marker                  the line that ends a command's output
+#   end_marker                  the line that ends a command's output, or a step's errors
 #   early_watcher               the ID of the process that cancels an early build
 #   is_admitted                 flag: this run is a send, and has passed the fence
 #   is_standby                  flag: the send builds, and activates nothing

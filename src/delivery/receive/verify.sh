@@ -153,6 +153,22 @@ find_drift() {
 	add_attribute_drift "$1"
 	drop_exempt_drift "$1" "$2"
 }
+# Like find_drift, for the directory of $svc alone.
+find_service_drift() {
+	local refuses_links=1 batches="$batches" special files
+	batches=$(each_batch print_service_batch)
+	special=$(cd "$1" && each_batch print_special_files)
+	files=$(print_difference "$(each_batch print_paths)" "$special")
+	drift=$special$nl$(print_modified "$1" "$1/sums" "$files")$nl
+	add_attribute_drift "$1"
+	drop_exempt_drift "$1" "$1"
+}
+print_service_batch() {
+	local path paths=""
+	for path; do case $path in "services/$svc/"*) paths=$paths$tab$path ;; esac done
+	[ -z "$paths" ] || say "$batch_mode$tab$batch_owner$tab-$tab-$tab-$paths"
+}
+print_paths() { printf "%s\n" "$@"; }
 
 # An unreadable file must not keep the later ones from being hashed.
 print_sums() { sha256sum "$@" || :; }

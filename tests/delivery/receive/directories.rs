@@ -14,6 +14,7 @@ crate::under_every_shell!(
     build_runs_once_per_directory_and_may_rewrite_delivered_files,
     rollback_repairs_a_file_changed_through_a_hard_link,
     commands_reach_a_neighbour_through_the_parent_directory,
+    returning_directory_is_repaired_beside_many_other_files,
 );
 
 /// One local machine with the services in `services`.
@@ -264,4 +265,52 @@ fn commands_reach_a_neighbour_through_the_parent_directory(shell: Shell) {
         bed.applied(&[app(key), service("other").file("a", version)]);
     }
     assert_eq!(bed.read("services/app/seen").unwrap(), "3");
+}
+
+fn returning_directory_is_repaired_beside_many_other_files(shell: Shell) {
+    let names = ["api", "blog", "chat", "docs", "mail", "shop"];
+    let path = |n: usize| {
+        format!("app/controllers/administration/accounting/settings/controller-number-{n}.rb")
+    };
+    // The receiver takes the paths of the larger services from the plan.
+    for (count, files) in [(6, 60), (2, 150)] {
+        let release = |version: &str| {
+            let services = names[..count].iter().map(|&name| {
+                let paths = (0..files).map(path);
+                let service = paths.fold(service(name), |all, path| all.file(&path, name));
+                service.file("version", if name == "api" { version } else { "1" })
+            });
+            let mut services: Vec<_> = services.collect();
+            services[0] = services[0].clone().link("link", "version");
+            services
+        };
+        let mut bed = Bed::new(shell);
+        // The other services stay in this release, and later ones only link to them.
+        bed.applied(&release("0"));
+        bed.applied(&release("1"));
+        let directory = real_path(&bed.root, "api");
+        bed.applied(&release("2"));
+        let file = |n: usize| directory.join(path(n));
+        // The running version shares the files by hard links.
+        (0..4).for_each(|n| fs::remove_file(file(n)).unwrap());
+        fs::write(file(1), "edited").unwrap();
+        symlink("controller-number-9.rb", file(2)).unwrap();
+        assert!(
+            Command::new("mkfifo")
+                .arg(file(3))
+                .status()
+                .unwrap()
+                .success()
+        );
+        fs::remove_file(directory.join("link")).unwrap();
+        symlink("app", directory.join("link")).unwrap();
+
+        bed.applied(&release("1"));
+        assert_eq!(real_path(&bed.root, "api"), directory);
+        assert_eq!(bed.read("services/api/link").unwrap(), "1");
+        for n in 0..5 {
+            assert!(fs::symlink_metadata(file(n)).unwrap().is_file(), "{n}");
+            assert_eq!(fs::read_to_string(file(n)).unwrap(), "api", "{n}");
+        }
+    }
 }

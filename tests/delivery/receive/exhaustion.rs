@@ -10,6 +10,49 @@ use crate::support::delivery::sshd::runs;
 use crate::support::delivery::{Bed, Shell, service};
 use grid::testing::delivery::{Answer, Outcome};
 
+crate::under_every_shell!(
+    copy_for_a_build_reports_a_full_disk,
+    noisy_check_ends_on_a_disk_without_inodes,
+);
+
+fn copy_for_a_build_reports_a_full_disk(shell: Shell) {
+    require!("root");
+    let mut bed = Bed::new(shell);
+    let disk = Mount::new(&bed.dir.path().join("disk"), 8192);
+    bed.root = disk.at.join("root");
+    // `cp` prints an error for each file, far more than a pipe holds.
+    let app = |version: &str| {
+        let app = service("app").command("build", "true");
+        let paths = (0..400).map(|n| format!("{n:0>200}"));
+        paths.fold(app.file("version", version), |app, path| {
+            app.file(&path, "x")
+        })
+    };
+    bed.applied(&[app("1")]);
+    disk.fill(900);
+    let refused = bed.refused(&[app("2")]);
+    assert!(refused.cause.starts_with("cp: "), "{refused:?}");
+    assert!(refused.hint.unwrap().contains("free some space"));
+    disk.empty();
+    bed.applied(&[app("2")]);
+}
+
+fn noisy_check_ends_on_a_disk_without_inodes(shell: Shell) {
+    require!("root");
+    let mut bed = Bed::new(shell);
+    let disk = Mount::new(&bed.dir.path().join("disk"), 4096);
+    let path = disk.at.to_str().unwrap();
+    runs("mount", &["-o", "remount,nr_inodes=300", path]);
+    bed.root = disk.at.join("root");
+    bed.applied(&[service("app").file("version", "1")]);
+    // The first try uses up the budget for output, so the second one's output is due in a file.
+    let check = "yes $(printf %0400d 0) | head -n 400; n=0; while true >fill$n; do n=$((n + 1)); done; false";
+    let app = service("app").file("version", "2").command("check", check);
+    let (failure, _) = bed.rolled_back(&[app.limit(1)]);
+    assert!(failure.cause.contains("still failing"), "{failure:?}");
+    assert_eq!(bed.read("services/app/version").unwrap(), "1");
+}
+
 #[test]
 fn rollback_works_on_an_exhausted_file_system_and_frees_the_failed_version() {
     require!("root");
