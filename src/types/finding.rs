@@ -60,9 +60,6 @@ pub(crate) struct Finding {
     /// The step that helps, unless the message has it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
-    /// The kind in an earlier release, by which alerts may still select.
-    #[serde(skip)]
-    pub second_kind: Option<FindingKind>,
 }
 
 impl FindingKind {
@@ -74,7 +71,6 @@ impl FindingKind {
             service: None,
             message: message.to_string(),
             remedy: None,
-            second_kind: None,
         }
     }
 
@@ -132,20 +128,6 @@ impl Finding {
     pub fn with_remedy(mut self, remedy: impl Into<Option<String>>) -> Self {
         self.remedy = remedy.into();
         self
-    }
-
-    pub fn also_as(mut self, kind: FindingKind) -> Self {
-        self.second_kind = Some(kind);
-        self
-    }
-
-    /// One finding for each of its kinds.
-    pub fn split_by_kind(mut self) -> impl Iterator<Item = Self> {
-        let second = self.second_kind.take().map(|kind| Self {
-            kind,
-            ..self.clone()
-        });
-        std::iter::once(self).chain(second)
     }
 
     /// Starts the message with the service and the machine, for output outside that machine's row.

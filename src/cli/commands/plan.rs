@@ -10,7 +10,7 @@ use crate::cli::exit::Exit;
 use crate::cli::frontend::Terminal;
 use crate::cli::output::{phrases, summary};
 use crate::cli::ui::{Line, TextStyle};
-use crate::cli::view::plan::{PlanView, RELEASED_ACTIONS};
+use crate::cli::view::plan::PlanView;
 use crate::cli::view::{AccessView, PushSummary};
 use crate::compose::Composer;
 use crate::mesh::Mesh;
@@ -111,15 +111,12 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
 
     let access = context.pending_access();
 
-    let mut released = actions.clone();
-    released.retain(|planned| RELEASED_ACTIONS.contains(&planned.action.name));
     let view = PlanView {
         access: AccessView::of(&access),
         mesh: mesh.name.clone(),
         accounts,
         pending_soaks,
         rounds,
-        actions: released,
         steps: actions,
         site_restarts,
         problems: result.problems.clone(),

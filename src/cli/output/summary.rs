@@ -45,7 +45,7 @@ pub(crate) fn print(
     }
     let mut lines = vec![headline(mesh, result, dry_run)];
     // The output of a build may have scrolled them away.
-    let mut warnings = ui.printed_findings();
+    let mut warnings = ui.findings();
     let mut seen: BTreeSet<_> = ui.findings_in_view().into_iter().collect();
     warnings.retain(|finding| {
         finding.severity != Severity::Note && !dry_run && seen.insert(finding.clone())

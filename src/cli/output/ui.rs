@@ -359,10 +359,7 @@ impl Ui {
         let is_one_stream = self.json
             || rustix::fs::fstat(io::stdout()).map(file)
                 == rustix::fs::fstat(io::stderr()).map(file);
-        let latest = self
-            .printed_findings()
-            .into_iter()
-            .skip(self.earlier_findings);
+        let latest = self.findings().into_iter().skip(self.earlier_findings);
         latest.filter(|_| is_one_stream).collect()
     }
 
@@ -379,13 +376,7 @@ impl Ui {
         }
     }
 
-    /// The findings for JSON, which has one for each kind.
     pub(in crate::cli) fn findings(&self) -> Vec<Finding> {
-        let printed = self.printed_findings().into_iter();
-        printed.flat_map(Finding::split_by_kind).collect()
-    }
-
-    pub(super) fn printed_findings(&self) -> Vec<Finding> {
         self.findings.locked().clone()
     }
 

@@ -7,18 +7,6 @@ use crate::provision::ProvisionId;
 use crate::push::plan::{PlannedAction, PlannedRound};
 use crate::types::{Finding, MeshName, NodeName, ServiceName};
 
-/// The schema of 0.1.3 allows no other value in `actions`.
-pub(crate) const RELEASED_ACTIONS: [&str; 8] = [
-    "prepare-image",
-    "resume-transfer",
-    "inspect-data",
-    "move-data",
-    "await-dumps",
-    "prepare-service",
-    "build-early",
-    "test-balancer",
-];
-
 /// The work of a push, assuming that every send succeeds.
 #[derive(Debug, serde::Serialize, schemars::JsonSchema)]
 pub(crate) struct PlanView {
@@ -37,9 +25,6 @@ pub(crate) struct PlanView {
     /// The steps other than sends, in order. Later releases add kinds of action.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<PlannedAction>,
-    /// Those of `steps` whose kind of action 0.1.3 had.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub actions: Vec<PlannedAction>,
     /// The site daemons that would restart, with the reasons. The others reload their files.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub site_restarts: BTreeMap<NodeName, Vec<String>>,

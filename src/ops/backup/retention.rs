@@ -34,7 +34,6 @@ impl EmptiedPart {
     pub fn warning(&self) -> Finding {
         FindingKind::Data
             .warning(self)
-            .also_as(FindingKind::Backup)
             .of(&self.service)
             .on(&self.node)
     }

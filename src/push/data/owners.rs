@@ -36,8 +36,7 @@ fn note(own: Owner<'_>, database: &str, owner: &str, grants: &[Grant]) -> Option
             "{} shares its server with {owner}, so backups and moves leave it out",
             own.provider
         );
-        let warning = FindingKind::Data.warning(text).of(own.provider);
-        return Some(warning.also_as(FindingKind::Backup));
+        return Some(FindingKind::Data.warning(text).of(own.provider));
     }
     let (consumer, mesh) = (&grant.consumer, own.mesh);
     let subject = format!("database {database} on {}", own.provider);

@@ -378,7 +378,7 @@ shared() {
   sed -i 's/kind = "redis"/&, shared = true/' "$B/other/mesh.toml"
   MESH=$B/other grid 0 push --all --json
   says "shares its server with grid.bed.queue"
-  matches '"kind":"data"[^}]*shares its server.*"kind":"backup"[^}]*shares its server'
+  matches '"kind":"data"[^}]*shares its server'
   grid 4 push --all
   says "shared = true"
   edit 's/kind = "redis"/&, shared = true/'

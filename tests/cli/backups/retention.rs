@@ -42,7 +42,7 @@ fn the_last_backup_with_content_stays_until_the_loss_is_accepted(location: Locat
         let warnings = findings.filter(|finding| finding["severity"] == "warning");
         assert_eq!(
             warnings.map(|warning| &warning["kind"]).collect::<Vec<_>>(),
-            ["data", "backup"]
+            ["data"]
         );
         assert_eq!(saved["emptied"][0]["last_content"], full.as_str());
         assert!(bench.has(&full) && !bench.has(&older));

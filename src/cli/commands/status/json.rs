@@ -38,11 +38,8 @@ pub(super) fn print(
         set_aside.extend(row.set_aside.take().map(|files| (node.clone(), files)));
         sites.extend(row.health.site.take().map(|site| (node.clone(), site)));
     }
-    let is_of_route = |finding: &&Finding| match (finding.kind, &finding.service) {
-        // The files of containers were released under this key.
-        (FindingKind::Data, Some(name)) => reading.loaded.mesh.application(name).image.is_some(),
-        (kind, _) => matches!(kind, FindingKind::Health | FindingKind::Route),
-    };
+    let is_of_route =
+        |finding: &&Finding| matches!(finding.kind, FindingKind::Health | FindingKind::Route);
     let mesh = &reading.loaded.mesh;
     let has_isolated_site = sites.values().any(|site| site.crosses == Some(false));
     let windows = reading.state.deployments.maintenance.iter();
