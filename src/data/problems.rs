@@ -146,13 +146,15 @@ fn abandoned(world: &World<'_>, name: &ServiceName, succession: &Succession) -> 
                 .is_some_and(|names| names.contains(old))
     };
     let problem = |data: String, old: &ServiceName, other_key: String| {
-        let key = if is_renamed(old) {
+        let edit = if is_renamed(old) {
             other_key
         } else {
-            format!("`renamed_from = \"{old}\"`")
+            format!(
+                "if {name} is a new service, push with `--accept-data {name}`; if it is {old} under another name, `renamed_from = \"{old}\"`"
+            )
         };
         let message = format!(
-            "{name} would start without {data}; {key} in `[services.{name}]` keeps that data"
+            "{name} would start without {data}; {edit} in `[services.{name}]` keeps that data"
         );
         DataProblem::new(name, DataState::Abandoned, message).on(world.uses.holders(old))
     };

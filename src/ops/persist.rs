@@ -63,7 +63,7 @@ fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<Finding> {
         let old = bound.wants.sql().filter(|wants| wants.writes())?.database_of(name);
         let mut others = mesh.services.values().filter_map(|other| Some(other.consumes.get(provider)?.wants.sql()?.database_of(&other.name)));
         (!mesh.services.contains_key(name) && others.all(|other| other != old)).then(|| {
-            warning(mesh, fleet, provider, format!("database {old} of {provider} stays behind, and backups will omit it; if {name} was renamed, keep its data with `renamed_from = \"{name}\"`, or with `database = \"{old}\"` in `consumes.{provider}`"))
+            warning(mesh, fleet, provider, format!("database {old} of {provider} stays behind, and backups will omit it; if {name} is retired, there is nothing to do; if it was renamed, keep its data with `renamed_from = \"{name}\"`, or with `database = \"{old}\"` in `consumes.{provider}`"))
         })
     });
     warnings.collect()

@@ -339,7 +339,8 @@ fn a_new_service_with_the_path_of_a_removed_one_waits_for_its_files() {
             bench
                 .grid(&["push", "--behind"])
                 .exits(4)
-                .prints("`renamed_from = \"app\"`");
+                .prints("new service, push with `--accept-data shop`; if it is app under another name, `renamed_from = \"app\"`")
+                .prints("next: if shop needs none of that data, run `grid push --behind --accept-data shop`");
         }
         assert_runs(&bench, "v2");
         assert_eq!(bench.read("m/current/services/other/version"), "o2");
@@ -347,7 +348,9 @@ fn a_new_service_with_the_path_of_a_removed_one_waits_for_its_files() {
         assert_eq!(bench.read("m/current/services/other/version"), "o1");
         assert!(!bench.path("m/current/services/shop").exists());
         let holder = if is_accepted {
-            bench.grid(&["push", "--accept-data", "shop", "m"]).exits(0);
+            bench
+                .grid(&["push", "--behind", "--accept-data", "shop"])
+                .exits(0);
             "app"
         } else {
             bench.edit("[services.shop]", "[services.shop]\nrenamed_from = 'app'");

@@ -186,7 +186,9 @@ pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
                     .to_owned()
             }
             DataState::ShutOut => "`grid push --behind` finishes or undoes the transfer".to_owned(),
-            DataState::Abandoned => format!("add the key and push again; {accept}"),
+            DataState::Abandoned => format!(
+                "if {service} needs none of that data, run `grid push --behind --accept-data {service}`; otherwise add the key and push again"
+            ),
             DataState::Withheld => accept,
             DataState::Stranded => {
                 "the messages are still on the old server: move them to the new one, for example with a shovel"

@@ -77,7 +77,7 @@ seen "a damaged archive changed nothing, and the next push finished a killed res
 
 sed 's/services.shop/services.store/; /services.reports/,$d' -i.before "$MESH/mesh.toml"
 grid 4 push --behind
-says 'renamed_from = "shop"'
+matches 'push with .--accept-data store.; if it is shop under another name, .renamed_from = "shop"'
 expect 2 as shop 'SELECT total()'
 cp "$MESH/mesh.toml.before" "$MESH/mesh.toml"
 seen "a new service on the provider of a removed one waited, and the old one stayed"
