@@ -299,7 +299,9 @@ fn status_shows_failed_verification_until_push_passes() {
     bench.grid(&["push", "cygnus"]).exits(0);
     bench.grid(&["status", "--exit-code"]).exits(6);
     std::fs::remove_file(bench.path("machines/borealis/broken")).unwrap();
-    bench.grid(&["push", "borealis"]).exits(0);
+    bench
+        .grid(&["push", "borealis", "--keep-versions"])
+        .exits(0);
     bench.grid(&["status", "--exit-code"]).exits(0);
     insta::assert_snapshot!(status.all(), @"
     $ grid status --exit-code
@@ -309,7 +311,7 @@ fn status_shows_failed_verification_until_push_passes() {
     borealis  current  but billing failed verification in push 3
     cygnus    current
     3 machines: 3 current
-    ! next: `grid history 3` shows the failure on borealis; fix it, then run `grid push borealis` to check again
+    ! next: `grid history 3` shows the failure on borealis; fix it, then run `grid push borealis --keep-versions` to check again
     [exit 6]
     ");
 }

@@ -151,7 +151,7 @@ fn the_output_of_a_check_and_the_name_of_a_file_are_no_remedy() {
     assert_eq!(finding(&status, "health", cause)["remedy"], Value::Null);
     bench
         .grid(&["status", "--probe"])
-        .prints("`grid push box` tries to repair");
+        .prints("`grid push box --keep-versions` tries to repair");
     bench.edit("'1'", "'2'");
     let pushed = last_event(&bench, &["push", "box", "--json", "--accept-data", "app"]);
     for document in [status, pushed] {
@@ -231,5 +231,36 @@ fn settings_without_their_effect_are_warnings_before_any_send() {
     ] {
         let last = last_event(&bench(keys), &["push", "box", "--dry-run", "--json"]);
         assert_eq!(finding(&last, "declaration", text)["severity"], "warning");
+    }
+}
+
+#[test]
+fn the_advice_for_an_unhealthy_service_repairs_it_without_the_edit() {
+    let bench = bench(
+        "apply = ['touch', '../../../../up']\ncheck = ['test', '-e', '../../../../up']\nlimits.check = '1s'\n\
+         files = [{ path = 'version', content = 'v1' }]",
+    );
+    bench.grid(&["push", "box"]).exits(0);
+    bench.edit("'v1'", "'v2'");
+    let probe = || bench.grid(&["status", "--probe", "--exit-code"]).exits(6);
+    let version = "box/current/services/app/version";
+    for (path, advice) in [
+        ("box/up", "tries to repair"),
+        (version, "repairs the drift"),
+        ("box/token", "resends the whole release"),
+    ] {
+        std::fs::remove_file(bench.path(path)).unwrap();
+        let seen = probe().prints(&format!("`grid push box --keep-versions` {advice}"));
+        if path == "box/up" {
+            let output = seen.prints("1 machine: 1 unhealthy").all();
+            assert!(!output.contains("--behind"), "{output}");
+        }
+        bench.grid(&["push", "box", "--keep-versions"]).exits(0);
+        assert_eq!(bench.read(version), "v1");
+        let output = probe()
+            .prints("1 behind")
+            .prints("`grid push --behind`")
+            .all();
+        assert!(!output.contains("--keep-versions"), "{output}");
     }
 }

@@ -129,8 +129,8 @@ fn an_earlier_build_with_a_stale_virtualenv_is_reported_and_built_again() {
     probe()
         .exits(6)
         .prints("app is unhealthy: it was built for another Python")
-        .prints("`grid push m` tries to repair");
-    let push = bench.grid(&["push", "m"]).exits(0);
+        .prints("`grid push m --keep-versions` tries to repair");
+    let push = bench.grid(&["push", "m", "--keep-versions"]).exits(0);
     push.prints("app: it was built for another system");
     let libraries = bench.path("m/current/services/app/venv/lib/python3.13");
     assert!(libraries.is_dir());

@@ -131,7 +131,7 @@ fn edited_or_deleted_files_are_reported_and_repaired() {
     NODE   STATE    DETAILS
     atlas  drifted  3 files differ from what was sent: services/notice/more.txt, services/notice/notice.txt, [MACHINE]/etc/notice
     1 machine: 1 drifted
-    ! next: `grid push atlas` repairs the drift on atlas
+    ! next: `grid push atlas --keep-versions` repairs the drift on atlas
     [exit 6]
     ");
     insta::assert_snapshot!(field.push(0), @"
@@ -159,7 +159,7 @@ fn edited_or_deleted_files_are_reported_and_repaired() {
     NODE   STATE    DETAILS
     atlas  drifted  1 file differs from what was sent: [MACHINE]/etc/notice
     1 machine: 1 drifted
-    ! next: `grid push atlas` repairs the drift on atlas
+    ! next: `grid push atlas --keep-versions` repairs the drift on atlas
     [exit 6]
     ");
     field.push(0);
@@ -172,7 +172,7 @@ fn edited_or_deleted_files_are_reported_and_repaired() {
     NODE   STATE    DETAILS
     atlas  drifted  1 file differs from what was sent: manifest.json
     1 machine: 1 drifted
-    ! next: `grid push atlas` repairs the drift on atlas
+    ! next: `grid push atlas --keep-versions` repairs the drift on atlas
     [exit 6]
     ");
     field.push(0);
@@ -193,7 +193,7 @@ fn missing_or_redirected_current_symlink_is_reported_and_repaired() {
     NODE   STATE    DETAILS
     atlas  drifted  the `current` symlink is missing or dangling
     1 machine: 1 drifted
-    ! next: `grid push atlas` repairs the drift on atlas
+    ! next: `grid push atlas --keep-versions` repairs the drift on atlas
     [exit 6]
     ");
     insta::assert_snapshot!(field.push(0), @"
@@ -218,7 +218,7 @@ fn missing_or_redirected_current_symlink_is_reported_and_repaired() {
     NODE   STATE    DETAILS
     atlas  drifted  the `current` symlink points to an unexpected release ([SHORT])
     1 machine: 1 drifted
-    ! next: `grid push atlas` repairs the drift on atlas
+    ! next: `grid push atlas --keep-versions` repairs the drift on atlas
     [exit 6]
     ");
     field.push(0);
@@ -232,7 +232,7 @@ fn missing_or_redirected_current_symlink_is_reported_and_repaired() {
     NODE   STATE    DETAILS
     atlas  drifted  the `current` symlink is missing or dangling
     1 machine: 1 drifted
-    ! next: `grid push atlas` repairs the drift on atlas
+    ! next: `grid push atlas --keep-versions` repairs the drift on atlas
     [exit 6]
     ");
     field.push(0);
@@ -257,7 +257,7 @@ fn directory_in_place_of_current_is_reported_and_not_deleted() {
     NODE   STATE    DETAILS
     atlas  drifted  [MACHINE]/root/current is not a symbolic link
     1 machine: 1 drifted
-    ! next: move the obstructing path on atlas aside, then run `grid push atlas` to reactivate the release
+    ! next: move the obstructing path on atlas aside, then run `grid push atlas --keep-versions` to reactivate the release
     [exit 6]
     ");
     let json = field.bench.grid(&["status", "--probe", "--json"]).exits(0);
@@ -310,9 +310,11 @@ fn installed_path_switches_between_file_and_directory() {
              rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 0 already current
     failed      atlas  see above
+    notice on atlas runs the version of push 2: its change did not arrive, because it failed
     ! exit 4: a machine failed or is waiting for another
     ! next: atlas: an unmanaged file or directory is in the way: move it away on the machine, or give the file another path
     ! next: fix the error on atlas, then run `grid push --behind`
+    ! next: to withdraw the failed version of notice and end its retries, run `grid rollback notice --to 2`
     [exit 4]
     ");
     assert!(at.join("deep/theirs").exists());

@@ -416,8 +416,8 @@ fn probe_distinguishes_current_empty_fenced_and_unreachable_machines() {
     dorado    never sent  probe failed: connecting: 127.0.0.1:1: connection refused
     4 machines: 1 current, 1 never sent, 1 emptied, 1 fenced
     ! next: dorado: `grid hold dorado "why"` skips the machine until `grid unhold dorado`
-    ! next: `grid push borealis` resends the whole release
-    ! next: `grid push cygnus` shows the sender of that release and how to proceed, without changing the machine
+    ! next: `grid push borealis --keep-versions` resends the whole release
+    ! next: `grid push cygnus --keep-versions` shows the sender of that release and how to proceed, without changing the machine
     ! next: `grid push --behind` sends to every machine that is behind
     [exit 6]
     "#);

@@ -74,7 +74,7 @@ report_needrestart() {
 	list_directory "$root/current/commands"
 	for path in $entries; do
 		[ -f "$path/stop" ] || [ -f "$path/balancer" ] || continue
-		echo "warning needrestart may restart jobs, containers and the balancer;$tab\`grid push $node\` exempts them"
+		echo "warning needrestart may restart jobs, containers and the balancer;$tab\`grid push $node --keep-versions\` exempts them"
 		return
 	done
 }

@@ -166,6 +166,15 @@ impl NodeStatus {
                 .any(|process| !process.state.is_healthy())
     }
 
+    /// Whether the release that the machine has acknowledged is unhealthy, whatever the checkout would change.
+    pub fn is_unhealthy_as_deployed(&self) -> bool {
+        self.is_unhealthy()
+            && !matches!(
+                self.state,
+                MachineState::NeverSent | MachineState::Uncertain
+            )
+    }
+
     pub fn needs_attention(&self) -> bool {
         let has_failed_probe = self.probe.as_ref().is_some_and(|probe| !probe.is_well());
         !self.is_only_retained && (self.has_problem || self.is_unhealthy() || has_failed_probe)

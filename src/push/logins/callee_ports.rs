@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::explanation::Explanation;
+use super::explanation::{Explanation, Tester};
 use super::subject::Outcomes;
 use crate::delivery::Target;
 use crate::delivery::traffic::Machines;
@@ -22,11 +22,12 @@ pub(super) fn explain(
     machines: &dyn Machines,
     mesh: &Mesh,
     outcomes: &Outcomes,
+    tester: Tester,
     may_contact: impl Fn(&NodeName) -> bool,
 ) -> Explanations {
     let mut explanations: Explanations = outcomes
         .iter()
-        .filter_map(|(id, outcome)| Some((id.clone(), Explanation::of(mesh, id, outcome)?)))
+        .filter_map(|(id, outcome)| Some((id.clone(), Explanation::of(mesh, id, outcome, tester)?)))
         .collect();
     let calls: Vec<_> = explanations
         .iter_mut()
@@ -104,9 +105,13 @@ impl Run<'_> {
     pub(super) fn explain(&self, outcomes: &Outcomes) -> Explanations {
         let inputs = self.inputs;
         // A hint does not justify a login to a further machine, which may be silent or ask the operator.
-        explain(&*inputs.remote.machines, inputs.mesh, outcomes, |node| {
-            self.planner().is_reachable(node) && self.logs_in_to(node)
-        })
+        explain(
+            &*inputs.remote.machines,
+            inputs.mesh,
+            outcomes,
+            Tester::Push,
+            |node| self.planner().is_reachable(node) && self.logs_in_to(node),
+        )
     }
 
     /// Whether the push has logged in to `node`, or is going to.

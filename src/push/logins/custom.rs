@@ -2,7 +2,7 @@
 //! A failure is a warning.
 
 use super::callees::{Calls, connect};
-use super::explanation::Explanation;
+use super::explanation::{Explanation, Tester};
 use super::subject::BindingChange;
 use crate::delivery::Dispatch;
 use crate::kinds::{Endpoint, Wants};
@@ -68,7 +68,7 @@ impl Step for TestAddresses {
         // The provider need not use TCP, so a refused connection passes too.
         outcomes.retain(|_, outcome| !outcome.has_failed_with(LoginErrorKind::NoListener));
         for (id, outcome) in outcomes {
-            if let Some(found) = Explanation::of(inputs.mesh, &id, &outcome) {
+            if let Some(found) = Explanation::of(inputs.mesh, &id, &outcome, Tester::Push) {
                 inputs.note(found.note());
             }
         }

@@ -8,6 +8,14 @@ use crate::mesh::{Mesh, Service};
 use crate::state::health::BindingId;
 use crate::types::{Finding, FindingKind, NodeName, Severity, is_loopback};
 
+/// The command that has tried a login.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Tester {
+    Push,
+    /// Its remedies must deliver no code.
+    Probe,
+}
+
 #[derive(Debug, Clone)]
 pub(super) struct Explanation {
     pub kind: LoginErrorKind,
@@ -16,7 +24,7 @@ pub(super) struct Explanation {
 
 impl Explanation {
     /// `None` after a success.
-    pub fn of(mesh: &Mesh, id: &BindingId, outcome: &Outcome) -> Option<Self> {
+    pub fn of(mesh: &Mesh, id: &BindingId, outcome: &Outcome, tester: Tester) -> Option<Self> {
         let error = outcome.result.as_ref().err()?;
         // Any other consumer may have its own way to the provider, such as a socket or a tunnel.
         let is_run_by_grid = !mesh.application(&id.consumer).run.is_empty();
@@ -38,7 +46,7 @@ impl Explanation {
             endpoint,
             is_in_clear: outcome.is_in_clear,
         });
-        let mut remedy = route.and_then(|route| route.remedy(error.kind));
+        let mut remedy = route.and_then(|route| route.remedy(error.kind, tester));
         if let Some(remedy) = remedy
             .as_mut()
             .filter(|_| !error.kind.is_refusal() && !mesh.is_callee(&id.provider))
@@ -86,7 +94,7 @@ struct Route<'a> {
 }
 
 impl Route<'_> {
-    fn remedy(&self, kind: LoginErrorKind) -> Option<String> {
+    fn remedy(&self, kind: LoginErrorKind, tester: Tester) -> Option<String> {
         let (node, name, endpoint) = (self.node, &self.provider.name, self.endpoint);
         let is_opened = self.provider.setup.listener.is_some();
         let provides = self.provider.provides.as_ref();
@@ -98,6 +106,10 @@ impl Route<'_> {
             .map(NodeName::as_str)
             .collect::<Vec<_>>()
             .join(" ");
+        let flag = match tester {
+            Tester::Push => "",
+            Tester::Probe => " --keep-versions",
+        };
         Some(match kind {
             LoginErrorKind::Unresolved => {
                 format!("set `host` in `provides` of {name} to an address that {node} knows")
@@ -109,7 +121,7 @@ impl Route<'_> {
                 if self.provider.traits().is_callee && !self.stays_on_machine() =>
             {
                 format!(
-                    "if {name} is down, `grid push {servers}` starts it; otherwise make it listen on {}",
+                    "if {name} is down, `grid push {servers}{flag}` starts it; otherwise make it listen on {}",
                     endpoint.authority()
                 )
             }
@@ -128,7 +140,7 @@ impl Route<'_> {
                 )
             }
             LoginErrorKind::Blocked if self.uses_tunnel() => format!(
-                "the connection passes the tunnel of `encrypt`, which `grid push {node} {servers}` repairs and tests"
+                "the connection passes the tunnel of `encrypt`, which `grid push {node} {servers}{flag}` repairs and tests"
             ),
             LoginErrorKind::Blocked => format!(
                 "give the machines their `address` in a private network, or admit {node} to port {} in the cloud's firewall",
@@ -152,7 +164,7 @@ impl Route<'_> {
                 endpoint.port, endpoint.host
             ),
             LoginErrorKind::Account => format!(
-                "if {} is the server of {name}, `grid push {servers}` repairs its accounts",
+                "if {} is the server of {name}, `grid push {servers}{flag}` repairs its accounts",
                 endpoint.authority()
             ),
             LoginErrorKind::Busy => {

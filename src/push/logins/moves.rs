@@ -1,6 +1,6 @@
 //! Tests the connections of the services that a move stops, before its pause. The new server may lack their accounts.
 
-use super::explanation::Explanation;
+use super::explanation::{Explanation, Tester};
 use super::subject::{Subject, is_testable};
 use crate::compose::World;
 use crate::compose::rules::serving::has_acknowledged;
@@ -85,11 +85,13 @@ impl Step for TestConnections {
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
         let mesh = run.inputs.mesh;
         for (id, outcome) in run.log_in(&self.0)? {
-            let found = Explanation::of(mesh, &id, &outcome).filter(|found| match found.kind {
-                LoginErrorKind::Account | LoginErrorKind::Busy | LoginErrorKind::Other => false,
-                // An operator's own rules may admit only the members of a role.
-                LoginErrorKind::Address => mesh.setup(&id.provider).listener.is_some(),
-                _ => true,
+            let found = Explanation::of(mesh, &id, &outcome, Tester::Push).filter(|found| {
+                match found.kind {
+                    LoginErrorKind::Account | LoginErrorKind::Busy | LoginErrorKind::Other => false,
+                    // An operator's own rules may admit only the members of a role.
+                    LoginErrorKind::Address => mesh.setup(&id.provider).listener.is_some(),
+                    _ => true,
+                }
             });
             let is_blocking = found.as_ref().is_some_and(Explanation::is_fault);
             match found {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::callee_ports::explain;
 use super::callees::undeployed_warning;
+use super::explanation::Tester;
 use super::strangers::StrangerLogins;
 use super::subject::{Subject, held_on, is_testable, log_in, stored_values};
 use crate::compose::World;
@@ -44,7 +45,7 @@ pub(crate) fn probe_logins(
     );
     let outcomes = log_in(machines, world.mesh, &subjects, &stored);
     let is_probed = |node: &NodeName| nodes.contains(node);
-    let failures = explain(machines, world.mesh, &outcomes, is_probed);
+    let failures = explain(machines, world.mesh, &outcomes, Tester::Probe, is_probed);
     findings.extend(failures.into_values().map(|found| found.finding));
     findings
 }

@@ -95,8 +95,7 @@ server=$(invocation mariadb)
 at box systemctl enable --quiet mariadb.socket
 grid 6 status --probe --exit-code
 says "mariadb.socket is enabled"
-says '`grid push box`'
-grid 0 push box
+follow_advice 0 "push box --keep-versions"
 expect disabled at box systemctl is-enabled mariadb.socket
 expect "$server" invocation mariadb
 at box sh -c 'systemctl stop mariadb && systemctl start mariadb.socket mariadb'
@@ -111,8 +110,8 @@ seen "a push disabled MariaDB's socket without a restart, and the firewall cover
 at box systemctl kill --signal KILL postgresql@15-main
 grid 6 status --probe --exit-code
 says "postgresql is not running"
-says '`grid push box` tries to repair'
-grid 0 push box
+says "tries to repair"
+follow_advice 0 "push box --keep-versions"
 is_sound "after PostgreSQL was killed and the suggested push"
 
 # --- the upgrade to Debian 13, by the steps of docs/guide/server.md

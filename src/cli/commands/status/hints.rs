@@ -68,6 +68,13 @@ pub(super) fn print(context: &mut Context, reading: &Reading, report: &StatusRep
 }
 
 fn push_hint(rows: &BTreeMap<NodeName, NodeStatus>, report: &StatusReport) -> Option<&'static str> {
+    // That push would mix undeployed changes into the repair.
+    if rows
+        .values()
+        .any(|row| row.needs_push() && row.is_unhealthy_as_deployed())
+    {
+        return None;
+    }
     // A halted rollout or restart has its own hint.
     let is_halted = |node: &NodeName| {
         report.rollouts.values().any(|rollout| {
@@ -168,17 +175,17 @@ fn hints(
             // Nothing was sent to the new location yet, and the move may be a mistake.
             Some(ProbeView::Empty) if previous_location(reading, node).is_some() => {}
             Some(ProbeView::Empty) => hints.push(format!(
-                "`grid push {node}` resends the whole release"
+                "`grid push {node} --keep-versions` resends the whole release"
             )),
             Some(ProbeView::OtherToken { .. }) if row.fenced.is_some() => {}
             Some(ProbeView::OtherToken { .. }) => hints.push(format!(
-                "`grid push {node}` shows the sender of that release and how to proceed, without changing the machine"
+                "`grid push {node} --keep-versions` shows the sender of that release and how to proceed, without changing the machine"
             )),
             Some(ProbeView::Drifted(DriftView {
                 current: Some(CurrentView::Replaced(_)),
                 ..
             })) => hints.push(format!(
-                "move the obstructing path on {node} aside, then run `grid push {node}` to reactivate the release"
+                "move the obstructing path on {node} aside, then run `grid push {node} --keep-versions` to reactivate the release"
             )),
             Some(
                 ProbeView::Drifted(_)
@@ -232,7 +239,7 @@ fn hints(
     if !arguments.is_empty() {
         let histories = pushes.iter().map(|push| format!("`grid history {push}`"));
         hints.push(format!(
-            "{} shows the failure on {}; fix it, then run `grid push {}` to check again",
+            "{} shows the failure on {}; fix it, then run `grid push {} --keep-versions` to check again",
             phrases::list(histories),
             phrases::list(&arguments),
             arguments.join(" ")
@@ -248,7 +255,7 @@ fn hints(
         let arguments: Vec<String> = repairable.iter().map(ToString::to_string).collect();
         let (arguments, names) = (arguments.join(" "), phrases::list(repairable));
         hints.push(format!(
-            "`grid push {arguments}` repairs the drift on {names}"
+            "`grid push {arguments} --keep-versions` repairs the drift on {names}"
         ));
     }
     hints.extend(log_hints(&reading.loaded, rows));
@@ -326,7 +333,7 @@ fn repair_hint(rows: &BTreeMap<NodeName, NodeStatus>) -> Option<String> {
             let service = fault.service.as_ref();
             service.is_none_or(|name| !row.crashing_versions.contains(name))
         });
-        row.state == MachineState::Current
+        row.is_unhealthy_as_deployed()
             && matches!(row.probe, Some(ProbeView::Known))
             && !row.has_failed_checks()
             && causes.any(|fault| fault.remedy.is_none() && fault.kind != FindingKind::Site)
@@ -337,7 +344,7 @@ fn repair_hint(rows: &BTreeMap<NodeName, NodeStatus>) -> Option<String> {
         .collect::<Vec<_>>()
         .join(" ");
     (!arguments.is_empty()).then(|| {
-        format!("`grid push {arguments}` tries to repair the unhealthy services: it sets them up, builds and restarts them as needed")
+        format!("`grid push {arguments} --keep-versions` tries to repair the unhealthy services: it sets them up, builds and restarts them as needed")
     })
 }
 

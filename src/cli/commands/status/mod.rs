@@ -37,7 +37,7 @@ pub(super) use probe::describe_probe;
         Reads the declaration and the store. It does not take the mesh lock, so it can run during a push, but it needs \
         write access to the store directory for file locks.\n\n\
         Only --probe contacts machines. It compares their files with the last release sent, runs the services' checks, \
-        and reads the state of their processes and routes. It repairs nothing: to repair drift, use `grid push NODE`.")]
+        and reads the state of their processes and routes. It repairs nothing: to repair drift, use `grid push NODE --keep-versions`.")]
 pub struct Arguments {
     /// Machine names or @TAG. Default: all
     #[arg(value_name = "NODE")]

@@ -186,8 +186,13 @@ fn observed_state(row: &NodeStatus) -> Option<&'static str> {
         return Some("fenced");
     }
     let probe = row.probe.as_ref()?;
-    let unhealthy = row.is_unhealthy().then_some("unhealthy");
-    (row.state == MachineState::Current).then(|| probe.word().or(unhealthy))?
+    if row.is_unhealthy_as_deployed() {
+        probe.word().or(Some("unhealthy"))
+    } else if row.state == MachineState::Current {
+        probe.word()
+    } else {
+        None
+    }
 }
 
 pub(super) fn state_word(row: &NodeStatus) -> &'static str {
