@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use camino::Utf8Path;
+use jiff::Timestamp;
 
 use super::transfer::Transfer;
 use super::{Engine, ImageError, ImageFiles, Result};
@@ -31,6 +32,8 @@ pub(crate) struct Lookup<'a> {
     /// Whether the known image exists nowhere.
     pub is_lost: bool,
     pub earlier: &'a [ImageRecord],
+    /// The time before which a named image must not have been created. It may ask a machine.
+    pub not_before: &'a dyn Fn() -> Option<Timestamp>,
     pub secret: &'a dyn Fn(&SecretName) -> Result<Secret>,
     pub note: &'a dyn Fn(String),
 }
@@ -40,6 +43,11 @@ pub(crate) enum Resolution {
     Unchanged,
     /// This computer cannot look the name up, so the known image stays. The value is the cause.
     Kept(ImageError),
+    /// The name stands for an older image on this computer, so the known image stays.
+    Older {
+        local: Timestamp,
+        deployed: Timestamp,
+    },
     /// A dry run expects the push to get the image.
     Assumed,
 }
@@ -75,6 +83,11 @@ pub(crate) trait Images: Send + Sync {
     fn is_on_machine(&self, _delivery: &Delivery<'_>) -> Option<bool> {
         None
     }
+
+    /// When the image was created, if the machine has it and answers.
+    fn created_on_machine(&self, _delivery: &Delivery<'_>) -> Option<Timestamp> {
+        None
+    }
 }
 
 impl Lookup<'_> {
@@ -82,7 +95,7 @@ impl Lookup<'_> {
         format!("{}:{id}", repository(self.mesh, self.service))
     }
 
-    fn resolution(&self, files: &ImageFiles) -> Resolution {
+    fn resolution(&self, files: &ImageFiles, created: Option<Timestamp>) -> Resolution {
         Resolution::New(ImageRecord {
             key: self.key,
             id: files.id(),
@@ -93,13 +106,14 @@ impl Lookup<'_> {
                 ImageSource::Build(context) => Some(context.gaps().cloned().collect()),
                 _ => None,
             },
+            created,
         })
     }
 
     /// The resolution as far as it needs no engine.
     pub fn preview(&self) -> Result<Resolution> {
         match self.source {
-            ImageSource::Path(path) => Ok(self.resolution(&read(path)?)),
+            ImageSource::Path(path) => Ok(self.resolution(&read(path)?, None)),
             ImageSource::Name(_) | ImageSource::Build(_) => Ok(Resolution::Assumed),
         }
     }
@@ -143,6 +157,16 @@ impl Lookup<'_> {
                     .inspect(&self.tag(id))
                     .is_ok_and(|tagged| tagged == local)
         })
+    }
+
+    /// `None` if an image that was created at `local` may replace the known one.
+    fn as_older(&self, local: Timestamp) -> Option<Resolution> {
+        if !self.can_keep() {
+            return None;
+        }
+        let deployed = (self.not_before)()?;
+        // Engines may round the time of the same image differently.
+        (local.as_second() < deployed.as_second()).then_some(Resolution::Older { local, deployed })
     }
 
     /// Saves an image of the engine, and tags it for later pushes.
@@ -214,20 +238,26 @@ impl Engines {
 
 impl Images for Engines {
     fn resolve(&self, lookup: &Lookup<'_>) -> Result<Resolution> {
-        let files = match lookup.source {
-            ImageSource::Path(path) => read(path)?,
-            ImageSource::Build(context) => lookup.build(context)?,
+        let (files, created) = match lookup.source {
+            ImageSource::Path(path) => (read(path)?, None),
+            ImageSource::Build(context) => (lookup.build(context)?, None),
             ImageSource::Name(name) => match lookup.find_name(name) {
                 Ok((engine, local)) if lookup.can_keep() && lookup.is_known(&engine, &local) => {
                     return Ok(Resolution::Unchanged);
                 }
-                Ok((engine, local)) => lookup.export(&engine, &local)?,
+                Ok((engine, local)) => {
+                    let created = engine.created(&local)?;
+                    if let Some(older) = created.and_then(|time| lookup.as_older(time)) {
+                        return Ok(older);
+                    }
+                    (lookup.export(&engine, &local)?, created)
+                }
                 // Another operator's computer may have the image.
                 Err(cause) if lookup.can_keep() => return Ok(Resolution::Kept(cause)),
                 Err(cause) => return Err(cause),
             },
         };
-        let resolution = lookup.resolution(&files);
+        let resolution = lookup.resolution(&files, created);
         self.archive(files.id()).get_or_init(|| Some(files));
         Ok(resolution)
     }
@@ -256,6 +286,10 @@ impl Images for Engines {
 
     fn is_on_machine(&self, delivery: &Delivery<'_>) -> Option<bool> {
         self.transfer(delivery).query()
+    }
+
+    fn created_on_machine(&self, delivery: &Delivery<'_>) -> Option<Timestamp> {
+        self.transfer(delivery).created()
     }
 }
 

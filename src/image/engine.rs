@@ -7,6 +7,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use jiff::Timestamp;
+
 use super::error::EngineFailure;
 use super::{ImageError, ImageFiles, Result};
 use crate::delivery::sanitize;
@@ -189,6 +191,11 @@ impl Engine {
         self.run(&["image", "inspect", "--format", "{{.Id}}", name], TIMEOUT)
     }
 
+    pub fn created(&self, name: &str) -> Result<Option<Timestamp>> {
+        let arguments = ["image", "inspect", "--format", "{{json .Created}}", name];
+        Ok(parse_created(&self.run(&arguments, TIMEOUT)?))
+    }
+
     pub fn save(&self, name: &str) -> Result<ImageFiles> {
         ImageFiles::temporary(|path| {
             self.run(
@@ -207,6 +214,12 @@ impl Engine {
     pub fn untag(&self, tag: &str) {
         let _ = self.run(&["rmi", tag], TIMEOUT);
     }
+}
+
+/// Parses an engine's `Created`, in JSON. For an image without a time, that is empty, null or in the year 1.
+pub(super) fn parse_created(json: &str) -> Option<Timestamp> {
+    let time: Timestamp = serde_json::from_str(json).ok()?;
+    (time >= Timestamp::UNIX_EPOCH).then_some(time)
 }
 
 fn build_options(context: &BuildContext) -> Vec<String> {

@@ -4,6 +4,9 @@ use std::fs::File;
 use std::io::{self, BufWriter, Read as _, Seek as _, Write};
 use std::time::Duration;
 
+use jiff::Timestamp;
+
+use super::engine::parse_created;
 use super::{Delivered, Delivery, ImageError, ImageFiles, Result};
 use crate::delivery::exec::{Input, InputEvent};
 use crate::delivery::invocation::{Invocation, ScriptError};
@@ -162,6 +165,12 @@ impl Transfer<'_> {
         self.run(self.delivery.target, action, &mut buffer.as_mut_slice())?;
         buffer.truncate(memchr::memchr(0, &buffer).unwrap_or(MAX_ANSWER_BYTES));
         Ok(Inventory(String::from_utf8_lossy(&buffer).into_owned()))
+    }
+
+    /// When the image was created, if the machine has it and answers.
+    pub fn created(&self) -> Option<Timestamp> {
+        let answer = self.ask(Action::Query).ok()?;
+        answer.fields("created ").find_map(parse_created)
     }
 
     /// Whether the machine has the image, if it answers.

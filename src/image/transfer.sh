@@ -39,13 +39,29 @@ look_up_tag() {
 	case $output in *"image not known"* | *"No such image"*) ;; *) require_answer ;; esac
 	return 1
 }
-# Keeps the running image and the two that were wanted last. The engine keeps one that a job still uses.
+is_running() { [ -e "$root/current/commands/$service/image.$1" ]; }
+# shellcheck disable=SC2012
+print_last_wanted() { ls -t "$records" 2>/dev/null; }
+# A loaded image is "untried" until it is seen in an active release. Every send of another image looks first.
+confirm_running_image() {
+	[ -f "$root/current/.applied" ] || return 0
+	for old in $(print_last_wanted); do ! is_running "$old" || rm -f "$records/.$old.untried"; done
+}
+# Prints the other images, those of failed versions last.
+print_by_value() {
+	failed=""
+	for old in $(print_last_wanted); do
+		[ "$old" != "$id" ] || continue
+		if [ -e "$records/.$old.untried" ]; then failed="$failed $old"; else echo "$old"; fi
+	done
+	for old in $failed; do echo "$old"; done
+}
+# Keeps the two most valuable images, the running one, and image $1. The engine keeps one that a job still uses.
 prune() {
-	# shellcheck disable=SC2012
-	for old in $(ls -t "$records" 2>/dev/null | tail -n +3); do
-		[ "$old" != "$id" ] && [ ! -e "$root/current/commands/$service/image.$old" ] || continue
+	for old in $(print_by_value | tail -n +3); do
+		[ "$old" != "$1" ] && ! is_running "$old" || continue
 		if "$engine" rmi "$repository:$old" >/dev/null 2>&1 || ! has_tag "$repository:$old"; then
-			rm -rf "${records:?}/$old" "$records/.$old"
+			rm -rf "${records:?}/$old" "$records/.$old" "$records/.$old.untried"
 		fi
 	done
 }
@@ -94,6 +110,7 @@ load_image() {
 	mark=$root/images/.loading.$service.$id
 	rm -f "$records/$id"
 	mkdir -p "$records" && echo "$(print_boot) $tag" >"$mark" && sync "$mark" "${mark%/*}" || return
+	true >"$records/.$id.untried" || return
 	output=$(${decompress:?} | "$engine" load --quiet) || return
 	case $output in *"Error unpacking"*) printf '%s\n' "$output" >&2 && return 1 ;; esac
 	read_back && rm "$mark"
@@ -105,11 +122,13 @@ inspect)
 	has_engine || choose_engine
 	require_init
 	drop_unsynced_loads
+	confirm_running_image
 	if is_present; then
 		rm -f "$root/images/.loading.$service.$id"
 		echo present
 	else
-		prune
+		# The image of a failed version stays for the load, since its fix probably shares its layers.
+		prune "$(print_last_wanted | head -n 1)"
 		print_inventory
 	fi
 	;;
@@ -117,10 +136,19 @@ load)
 	has_engine || choose_engine
 	if ! load_image; then
 		"$engine" rmi "$tag" >/dev/null 2>&1
+		rm -f "$records/.$id.untried"
 		fail "$engine did not load the image"
 	fi
+	prune "$id"
 	echo present
 	;;
-query) if has_engine && look_up_tag; then echo present; else echo absent; fi ;;
+query)
+	if has_engine && look_up_tag; then
+		echo present
+		echo "created $("$engine" image inspect --format '{{json .Created}}' "$tag")"
+	else
+		echo absent
+	fi
+	;;
 save) has_engine && "$engine" save "$tag" | gzip -1 ;;
 esac

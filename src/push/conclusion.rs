@@ -137,6 +137,10 @@ pub(super) fn conclude(
     }
     add_keeping(&mut report, inputs, state, progress);
     add_maintenance(&mut report, inputs, &world);
+    for (name, fault) in &progress.images.older {
+        report.refused.extend([(name.clone(), fault.to_string())]);
+        inputs.note(fault.clone());
+    }
     let mut problems = open_problems(&world, &report);
     let is_unasked = |problem: &mut OpenProblem| {
         problem.state == Some(DataState::Withheld)

@@ -200,6 +200,8 @@ pub struct DeployOptions {
     pub(crate) data: DataOptions,
     /// Whether the names of images keep their stored IDs, as they must for a rollback or a restart.
     pub(crate) keeps_image_names: bool,
+    /// Whether an image may replace one of the same name that was created later.
+    pub(crate) allows_older_images: bool,
     /// Whether the site daemons of the named machines are restarted.
     pub(crate) restarts_site_daemons: bool,
     /// Whether the named machines are those of `--all`.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use camino::Utf8PathBuf;
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::manifest::ServiceManifest;
@@ -38,6 +39,9 @@ pub(crate) struct ImageRecord {
     /// The paths in the build context that the checkout had not fetched. `None` in the records of earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gaps: Option<BTreeSet<Utf8PathBuf>>,
+    /// When a named image was created. `None` if it does not say, and in the records of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created: Option<Timestamp>,
 }
 
 impl ImageRecord {

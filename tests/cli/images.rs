@@ -280,6 +280,50 @@ fn a_retagged_image_that_cannot_be_exported_fails_the_push() {
 }
 
 #[test]
+fn an_older_image_of_the_same_name_needs_a_flag() {
+    let bench = one_service("image = { name = 'shop:1', network = 'host' }");
+    // The pushes only store the image's ID.
+    bench.grid(&["hold", "m", "later"]).exits(0);
+    std::fs::write(bench.path("saved.tar"), image_archive()).unwrap();
+    bench.file(
+        "engine",
+        "#!/bin/sh\ncase $1,$4 in image,*Created*) echo \"$CREATED\" ;; image,*) echo \"id-$5-\" ;;\n\
+         save,*) cp \"${0%/*}/saved.tar\" \"$3\" ;; esac",
+    );
+    let engine = bench.path("engine");
+    let push = |created: &str, flags: &[&str]| {
+        let script = format!(
+            "#!/bin/sh\nCREATED='{created}' exec sh '{}' \"$@\"",
+            engine.display()
+        );
+        bench.file("pulled", &script);
+        let pulled = bench.path("pulled");
+        std::fs::set_permissions(&pulled, std::os::unix::fs::PermissionsExt::from_mode(0o755))
+            .unwrap();
+        let arguments = [&["push", "--behind"], flags].concat();
+        bench.grid_with(("GRID_ENGINE", pulled.to_str().unwrap()), &arguments)
+    };
+    let (may, june) = (
+        r#""2026-05-01T10:00:00.5+02:00""#,
+        r#""2026-06-01T00:00:00Z""#,
+    );
+    push(june, &[]).exits(0);
+    for _ in 0..2 {
+        push(may, &[])
+            .exits(4)
+            .prints("app keeps its image of [WHEN], because")
+            .prints("`grid push --behind --older`");
+    }
+    push(may, &["--keep-versions"]).exits(0);
+    push(may, &["--older"]).exits(0);
+    for created in [may, june, r#""0001-01-01T00:00:00Z""#, june, "null", june] {
+        push(created, &[]).exits(0);
+    }
+    bench.edit("shop:1", "shop:0");
+    push(may, &[]).exits(0);
+}
+
+#[test]
 fn a_shell_variable_in_a_build_argument_gets_a_warning() {
     let bench = one_service("image = { build = 'app', network = 'host', args.V = '${V}' }");
     bench.file("app/Dockerfile", "FROM scratch\n");

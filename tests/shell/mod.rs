@@ -87,6 +87,7 @@ impl Images for FakeImages {
             is_rebuilt: false,
             has_user: false,
             gaps: None,
+            created: None,
         }))
     }
 

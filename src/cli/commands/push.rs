@@ -75,7 +75,7 @@ pub struct Arguments {
     /// Replace a machine's release even if another store sent it
     #[arg(long)]
     take_over: bool,
-    /// Push even if the last push used a newer declaration or a newer version of grid
+    /// Push even if the last push used a newer declaration, image or version of grid
     #[arg(long)]
     older: bool,
     /// Wait up to TIME for another push to finish (10m if TIME is omitted)

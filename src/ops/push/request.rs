@@ -136,6 +136,7 @@ impl PushRequest {
         DeployOptions {
             refusals,
             keeps_image_names: self.deploy.keeps_image_names || !self.deploy.scope.is_everything(),
+            allows_older_images: self.allows_older,
             keeps_all_versions: true,
             now: Some(jiff::Timestamp::now()),
             names_all: self.names_all(),

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::ImageProgress;
 use super::planning::is_rolled_back;
+use super::{ImageProgress, older};
 use crate::compose::World;
 use crate::delivery::invocation::ScriptError;
 use crate::delivery::{Failure, StepKind, Target, failure};
@@ -69,8 +69,10 @@ pub(in crate::push) fn prepare(
         is_lost: progress.lost.contains(name),
         secret: &|secret| read_secret(inputs, state, secret),
         earlier: state.deployments.images.of(name),
+        not_before: &|| older::deployed_time(inputs, state, name, image.key),
         note: &|text| inputs.remark(text),
     };
+    progress.older.remove(name);
     match inputs.remote.images.resolve(&lookup) {
         Ok(Resolution::New(record)) => state.add_image(name, record),
         Ok(Resolution::Unchanged) => {}
@@ -82,6 +84,10 @@ pub(in crate::push) fn prepare(
                 ))
                 .of(name),
         ),
+        Ok(Resolution::Older { local, deployed }) => {
+            let fault = older::fault(name, local, deployed);
+            progress.older.insert(name.clone(), fault);
+        }
         Ok(Resolution::Assumed) => _ = progress.assumed.insert(name.clone()),
         Err(error) => {
             let mut log = error.lines();
@@ -172,16 +178,7 @@ fn is_lost(inputs: &Inputs<'_>, state: &StoredState<'_>, name: &ServiceName, id:
     let targets = possible_holders(inputs, state, name);
     let queries: Vec<_> = targets
         .iter()
-        .map(|target| Delivery {
-            target,
-            service: name,
-            id,
-            source: inputs.mesh.image_source(name),
-            holders: &[],
-            store: state.id,
-            takes_over: false,
-            gate: &inputs.gate,
-        })
+        .map(|target| query(inputs, state, target, name, id))
         .collect();
     let images = &*inputs.remote.images;
     let lacks_image = |query: &Delivery<'_>| {
@@ -197,6 +194,26 @@ fn is_lost(inputs: &Inputs<'_>, state: &StoredState<'_>, name: &ServiceName, id:
         .first()
         .is_some_and(|query| images.is_missing_here(query))
         && queries.iter().all(lacks_image)
+}
+
+/// For a question about an image on a machine.
+pub(super) fn query<'a>(
+    inputs: &'a Inputs<'_>,
+    state: &StoredState<'_>,
+    target: &'a Target,
+    service: &'a ServiceName,
+    id: Digest,
+) -> Delivery<'a> {
+    Delivery {
+        target,
+        service,
+        id,
+        source: inputs.mesh.image_source(service),
+        holders: &[],
+        store: state.id,
+        takes_over: false,
+        gate: &inputs.gate,
+    }
 }
 
 fn holds(state: &StoredState<'_>, node: &NodeName, name: &ServiceName) -> bool {

@@ -2,13 +2,14 @@
 
 mod container_notes;
 pub(super) mod execution;
+mod older;
 mod planning;
 mod set_aside;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::types::ServiceName;
+use crate::types::{Finding, ServiceName};
 
 #[derive(Debug, Default)]
 pub(super) struct ImageProgress {
@@ -20,4 +21,6 @@ pub(super) struct ImageProgress {
     lost: BTreeSet<ServiceName>,
     /// The images that a dry run has left to the push.
     assumed: BTreeSet<ServiceName>,
+    /// A fault for each service that keeps its image, because this computer has an older one.
+    pub older: BTreeMap<ServiceName, Finding>,
 }

@@ -127,6 +127,63 @@ lost_image() {
   seen "a rollback whose image was lost with its machine ended, and blocked no push"
 }
 
+older_image() {
+  worker older 'name = "localhost/wiki:latest"'
+  printf '%s\n' 'env.NOTE = "first"' 'check = ["sh", "-c", "! grep -q broken /version"]' 'limits.check = "3s"' >>"$MESH/mesh.toml"
+  local version
+  for version in v1 v2 v3 broken; do
+    echo $version >"$MESH/base/version"
+    tar -C "$MESH/base" -c . | at builder "$engine" import --change 'ENV PATH=/bin' - localhost/wiki:$version >/dev/null 2>&1
+    sleep 1
+  done
+  pull() { at builder "$engine" tag "localhost/wiki:$1" localhost/wiki:latest; }
+  runs() { expect "$1" inside app 'cat /version; echo $NOTE'; }
+  pull v2
+  GRID=${GRID_BASELINE:-$GRID} grid 0 push --all
+  pull v1
+  edit_mesh 's/first/second/'
+  grid 4 push --all
+  says "app keeps its image"
+  says '`grid push --behind --older`'
+  runs "v2 second"
+  grid 0 push --behind --older
+  runs "v1 second"
+  grid 0 push --all
+  pull v3
+  grid 0 push --all
+  pull broken
+  grid 4 push --all
+  pull v3
+  grid 0 push --all
+  runs "v3 second"
+  grid 0 rollback app
+  runs "v1 second"
+  seen "an older pull needed --older, unlike a newer one, the return from a failed one, and a rollback"
+}
+
+failed_images() {
+  worker failed 'path = "oci"'
+  printf '%s\n' 'check = ["sh", "-c", "! grep -q broken /version"]' 'limits.check = "3s"' >>"$MESH/mesh.toml"
+  mkdir "$MESH/app" "$MESH/library"
+  deploy() { # EXIT VERSION
+    echo "$2" >"$MESH/app/version"
+    oci_layout "$MESH/oci" '{"Env":["PATH=/bin"]}' "$MESH"/{base,library,app}
+    grid "$1" push --all
+  }
+  deploy 0 v1
+  deploy 0 v2
+  head -c 100K /dev/urandom >"$MESH/library/new"
+  for version in 1 2 3 4; do deploy 4 broken$version; done
+  deploy 0 v3
+  [ "$(sent)" -lt 10 ] || fail "the fix sent the layer of the failed version again"
+  expect 3 at box sh -c "$engine images | grep -c grid/failed/app"
+  for version in v2 v1; do
+    grid 0 rollback app
+    expect $version inside app 'cat /version'
+  done
+  seen "four failed versions displaced no image of a rollback"
+}
+
 # containerd gets room for the archive, but not for the unpacked layer.
 fill_disk() {
   if [ "$BED_VARIANT" = containerd ]; then
@@ -169,4 +226,4 @@ machines box builder
 install_engine box
 install_engine builder
 build_on builder
-scenarios build_options pulled_image lost_image whole_loads
+scenarios build_options pulled_image lost_image older_image failed_images whole_loads

@@ -338,6 +338,7 @@ impl Images for Network {
                 is_rebuilt: false,
                 has_user: false,
                 gaps: None,
+                created: None,
             })),
         }
     }
