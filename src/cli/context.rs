@@ -1,5 +1,6 @@
 //! The state shared by all commands: output streams, mesh and store locations, and the operator's identity.
 
+mod basis;
 mod couriers;
 mod in_progress;
 mod location;
@@ -25,7 +26,7 @@ use crate::delivery::sudo::SudoPasswords;
 use crate::delivery::{Couriers, Gate};
 use crate::mesh::{self, Loaded, Recipient, SourceNeed};
 use crate::ops::sources::{DigestCache, FsSources, HashMeter};
-use crate::ops::store::IdentityLoader;
+use crate::ops::store::{Basis, IdentityLoader};
 pub use crate::ops::store::{Reading, Writing};
 use crate::store::{Holder, Identity, StoreDir, StoreLocation};
 use crate::types::EnvironmentName;
@@ -50,6 +51,9 @@ pub struct Context {
     mesh_dir: Option<Utf8PathBuf>,
     environment: Option<EnvironmentName>,
     source_need: SourceNeed,
+    basis: Basis,
+    /// Set once the errors of a checkout that the command can do without are printed.
+    shown_errors: OnceLock<()>,
     store_dir: Option<PathBuf>,
     store: location::StoreAccess,
     access: recipients::AccessState,
@@ -113,6 +117,8 @@ impl Context {
             host_key_answers: HostKeyAnswers::default(),
             environment: None,
             source_need: SourceNeed::Required,
+            basis: Basis::Checkout,
+            shown_errors: OnceLock::new(),
             first_couriers: None,
             interrupted: None,
             under_way: InProgress::default(),

@@ -92,6 +92,15 @@ impl Frontend for Terminal<'_> {
         })
     }
 
+    fn question_prompt(&self, gate: Gate) -> Box<dyn Fn(&str) -> bool> {
+        let ui = &self.context.ui;
+        let (is_asked, ask) = (
+            ui.is_interactive() && !self.context.yes && self.listener.is_none(),
+            ui.confirmation_prompt(gate),
+        );
+        Box::new(move |question| is_asked && ask(question))
+    }
+
     fn couriers(&self, mut settings: CourierSettings, loaded: &Loaded) -> Couriers {
         settings.passphrases = self.context.ui.passphrase_prompt(&settings.gate);
         let prompt = super::commands::trust::prompt(self.context, &settings);

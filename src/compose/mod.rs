@@ -13,6 +13,7 @@ pub(crate) mod includes;
 mod masking;
 pub mod parts;
 pub(crate) mod providers;
+mod recorded_sources;
 pub mod render;
 pub(crate) mod replacements;
 pub mod resources;
@@ -41,6 +42,7 @@ pub(crate) use self::versions::template_inputs::{reads_removed_secret, secrets_r
 pub(crate) use self::web::home_page_script;
 pub(crate) use self::web::maintenance::depends_on_maintenance;
 pub use error::ComposeError;
+pub(crate) use recorded_sources::with_recorded;
 pub use render::{Composer, Composition};
 pub use world::World;
 pub(crate) use world::is_uncertain;

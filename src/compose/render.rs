@@ -313,6 +313,7 @@ impl Composer {
             }
             release.private = self.private_services(world, declared, &release);
             release.rolled_back = self.rolled_back(world, node);
+            release.versions = self.rendered_versions(world, node, outline);
             let frozen = release
                 .services
                 .keys()

@@ -6,7 +6,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use zeroize::Zeroizing;
 
 use crate::kinds::KindError;
-use crate::mesh::{FileContent, Service};
+use crate::mesh::{FileContent, SecretSource, Service};
 use crate::template::error::TemplateError;
 use crate::types::{Digest, Secret, SecretName};
 
@@ -80,6 +80,20 @@ pub trait Sources: Send + Sync {
 
     /// Fetches a declared secret.
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError>;
+
+    /// Fetches a secret that the declaration lacks, or has in another form.
+    fn secret_from(
+        &self,
+        name: &SecretName,
+        _source: &SecretSource,
+    ) -> Result<Secret, SourceError> {
+        self.secret(name)
+    }
+
+    /// The value of a secret, if getting it runs no further command.
+    fn fetched_secret(&self, name: &SecretName) -> Option<Secret> {
+        self.secret(name).ok()
+    }
 
     /// The secrets fetched so far, for redaction.
     fn told_secrets(&self) -> Vec<Secret> {

@@ -298,9 +298,11 @@ impl Templates {
             .values()
             .map(|node| (node.name.as_str(), node_value(node, &variables)))
             .collect();
-        let services: BTreeMap<&str, Value> = mesh
-            .services
-            .values()
+        let undeployed = mesh.recorded.undeployed.iter().cloned();
+        let undeployed: Vec<_> = undeployed.map(Service::new).collect();
+        let services: BTreeMap<&str, Value> = undeployed
+            .iter()
+            .chain(mesh.services.values())
             .map(|service| {
                 let on: Vec<String> = service.nodes.iter().map(|node| node.to_string()).collect();
                 (

@@ -294,7 +294,7 @@ fn add_server_actions(
     let engine = request.service.admin_script(engine);
     let installs_locales = traits.uses_system_locales
         && provides.provider.is_on_its_machine()
-        && !request.service.setup.server_units.is_empty();
+        && !request.service.server_units().is_empty();
     script
         .set("engine", &engine)
         .set("loads_in_place", flag(traits.loads_dumps_in_place))

@@ -3,11 +3,13 @@
 //! The script becomes an argument of `sh -c`, because neither that user nor a container can read the release. The
 //! script contains no secret: the grant list stays on standard input.
 
+use serde::{Deserialize, Serialize};
+
 use super::Script;
 use crate::types::{Command, shell};
 
 /// A portable POSIX user name, which needs no shell quoting.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct UserName(String);
 
 impl UserName {
@@ -28,7 +30,7 @@ impl UserName {
 }
 
 /// Options for running a provider's load and check scripts.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExecOptions {
     /// The user to run as: through `setpriv` or `su` from root, otherwise through `sudo -n`. Default: no change of user.
     pub user: Option<UserName>,

@@ -39,6 +39,19 @@ pub(crate) enum SourceNeed {
     Required,
     /// For a caller that composes no release.
     Optional,
+    /// For a caller that takes the services from the deployed record. No error in a service stops it.
+    NoServices,
+}
+
+/// How far a command that works from the deployed record can rely on its checkout.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum CheckoutState {
+    #[default]
+    Current,
+    /// It is current, but its services have errors.
+    Invalid,
+    /// A later push has superseded it, or a syntax error may hide a part of it.
+    Outdated,
 }
 
 /// A loaded declaration.
@@ -67,6 +80,11 @@ pub struct Loaded {
     /// The errors that [`SourceNeed::Optional`] has tolerated. With one, the services' files are incomplete.
     pub(crate) missing_sources: Vec<String>,
     pub(super) source_need: SourceNeed,
+    /// The errors that [`SourceNeed::NoServices`] has tolerated.
+    pub(crate) service_errors: Option<Diagnostics>,
+    pub(crate) checkout_state: CheckoutState,
+    /// The declared mesh, while `mesh` is the deployed one.
+    pub(crate) checkout: Option<Box<Mesh>>,
     /// The declared store, unless it is the embedded one.
     pub(crate) store: Option<StoreUrl>,
     environment: Option<EnvironmentName>,
@@ -77,6 +95,18 @@ pub struct Loaded {
 }
 
 impl Loaded {
+    /// The mesh as the checkout declares it.
+    pub(crate) fn declared(&self) -> &Mesh {
+        self.checkout.as_deref().unwrap_or(&self.mesh)
+    }
+
+    /// Puts the declared mesh back in place of the deployed one.
+    pub(crate) fn use_declared(&mut self) {
+        if let Some(declared) = self.checkout.take() {
+            self.mesh = *declared;
+        }
+    }
+
     /// The environment that overlays the declaration, if any.
     pub fn environment(&self) -> Option<&EnvironmentName> {
         self.environment.as_ref()
@@ -134,7 +164,7 @@ pub(crate) fn load_as(
 }
 
 /// Like [`load_as`], with `texts` overriding the content on disk.
-pub(super) fn load_with(
+pub(crate) fn load_with(
     directory: &Utf8Path,
     environment: Option<&EnvironmentName>,
     need: SourceNeed,
@@ -178,7 +208,9 @@ pub(crate) fn reload(
     let uses_tls = services
         .filter_map(|service| service.provides.as_ref())
         .any(|provides| provides.tls);
+    // The command may have adjusted an outdated one.
     if !uses_tls
+        && before.checkout_state == CheckoutState::Current
         && (is_recent || before.directory_files.is_empty())
         && Sources::read(directory, before.environment())?.digest == before.digest
     {
@@ -212,6 +244,7 @@ fn load_all(
     let mut problems = Vec::new();
     let parsed = syntax::parse(&sources, &mut problems);
     let items = Items::merge(&sources, &parsed.tables, &mut problems);
+    let syntax_problems = problems.len();
 
     let settings = MeshSettings::read(items.mesh, parsed.complete, &mut problems);
     if let Some(error) = settings.version_mismatch(&this_version()) {
@@ -232,6 +265,7 @@ fn load_all(
     let machines = Machines::read(&items, context, &mut problems);
     let variables = variables::read_all(&items, &machines, &sources, &mut problems);
     let private = PrivateFiles::new(&absolute, secrets.values(), machines.nodes.values());
+    let has_valid_machines = problems.len() == syntax_problems;
     let mut drafts = service::read_all(&items.services, &absolute, &private, &mut problems);
     let signals = signals::read(&items, context, &machines, &mut problems);
     // After a syntax error, references into the unparsed part would be falsely reported as unknown.
@@ -277,11 +311,24 @@ fn load_all(
     let machine_tables = items.defaults.iter().chain(items.nodes.values());
     misplaced_keys::add_hints(items.mesh, machine_tables, &items.services, &mut problems);
     let is_tolerated =
-        |problem: &mut Problem| problem.is_missing_source && need == SourceNeed::Optional;
-    let missing_sources: Vec<_> = problems
+        |problem: &mut Problem| problem.is_missing_source && need != SourceNeed::Required;
+    let mut missing_sources: Vec<_> = problems
         .extract_if(.., is_tolerated)
         .map(|problem| problem.message)
         .collect();
+    let (mut service_errors, mut checkout_state) = (None, CheckoutState::Current);
+    if need == SourceNeed::NoServices
+        && has_valid_machines
+        && settings.name.is_some()
+        && !problems.is_empty()
+    {
+        missing_sources.push("the declaration has errors".to_owned());
+        service_errors = Some(sources.diagnostics(std::mem::take(&mut problems)));
+        checkout_state = match syntax_problems {
+            0 => CheckoutState::Invalid,
+            _ => CheckoutState::Outdated,
+        };
+    }
     let name = match settings.name {
         Some(name) if problems.iter().all(|problem| problem.is_recoverable) => name,
         _ => return Err(sources.diagnostics(problems).into()),
@@ -303,6 +350,9 @@ fn load_all(
             .collect(),
         missing_sources,
         source_need: need,
+        service_errors,
+        checkout_state,
+        checkout: None,
         environment: environment.cloned(),
         headless: drafts
             .iter()
@@ -335,6 +385,7 @@ fn load_all(
             unnamed_environment: environment
                 .and_then(|name| super::parse::environment::unnamed(name, &parsed.tables)),
             kept_hosts: Default::default(),
+            recorded: Default::default(),
         },
         held_by_default: machines.held_by_default,
         without_courier: machines.without_courier,

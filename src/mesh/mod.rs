@@ -17,8 +17,10 @@ mod validate;
 pub use diagnostics::Diagnostics;
 pub(crate) use diagnostics::{Diagnostic, DiagnosticKind};
 pub(crate) use edit::{EditError, set_hold, set_nodes};
+pub(crate) use load::{
+    CheckoutState, SourceNeed, load_as, load_to_check, load_with, reload, this_version,
+};
 pub use load::{Loaded, load};
-pub(crate) use load::{SourceNeed, load_as, load_to_check, reload, this_version};
 pub(crate) use model::policy::{DeployPolicies, DeployPolicy, WaveSize};
 pub(crate) use model::provider_options::{ProviderOptions, ScrapeAuth};
 pub(crate) use model::select::{SelectError, Selector, select};

@@ -1,19 +1,20 @@
 //! Removes a machine or part of its record from the store, in place of an acknowledgement that will never arrive.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::identities::valid_certificate_warning;
 use crate::compose::rules::identities::in_use;
 use crate::compose::site;
+use crate::compose::sources::Sources;
 use crate::compose::tunnel::has_tunnel;
-use crate::data::edits::established;
 use crate::data::inventory::deployed_kind;
 use crate::data::tracking::with_known_copies;
 use crate::mesh::{Loaded, Mesh, Move, SITE_SERVICE};
-use crate::push::deployed_exposures;
+use crate::push::{DeployOptions, Record, adopt, deployed_exposures};
 use crate::state::deployment::DeploymentUpdate;
 use crate::state::sent::{Machine, Sent};
-use crate::store::{Change, State, Touch, Touched};
+use crate::store::{Change, State, Store, StoreError, Touch, Touched};
 use crate::types::shell::quote;
 use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
@@ -185,16 +186,26 @@ pub(crate) fn unfinished_handover<'a>(
 }
 
 /// Records where the data is, and what a recovery may bring back, before the machines that show it are forgotten.
-pub(crate) fn keep_data_record(loaded: &Loaded, state: &State) -> Option<Change> {
-    let mesh = &loaded.mesh;
+/// The entries of the `gone` machines end.
+pub(crate) fn keep_records(
+    (loaded, sources): (&Loaded, &Arc<dyn Sources>),
+    (state, store): (&State, &mut dyn Store),
+    gone: &[&NodeName],
+) -> Result<Vec<Change>, StoreError> {
+    let (mesh, mut record) = (&loaded.mesh, Record::load(state)?);
+    let deploy = DeployOptions::default();
+    adopt(&mut record, (state, store), (mesh, sources), &deploy, true)?;
+    (record.deployed.nodes).retain(|node, _| !gone.contains(&node));
+    let mut changes = record.into_changes(state);
+
     let mut data = with_known_copies(mesh, state);
     // The declaration may be in the middle of an edit, so only a push drops entries.
-    data.established.extend(established(mesh, state));
     data.exposures.extend(deployed_exposures(mesh, state));
-    (data != state.deployments.data).then(|| {
-        Change::Deployments(DeploymentUpdate {
+    if data != state.deployments.data {
+        changes.push(Change::Deployments(DeploymentUpdate {
             data: Some(Box::new(data)),
             ..DeploymentUpdate::default()
-        })
-    })
+        }));
+    }
+    Ok(changes)
 }

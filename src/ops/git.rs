@@ -55,6 +55,13 @@ pub fn checkout(directory: &Utf8Path) -> Option<GitCheckout> {
     Some(checkout)
 }
 
+/// The text of `file`, which is relative to `directory`, in the checked-out commit.
+pub(crate) fn committed_text(directory: &Utf8Path, file: &Utf8Path) -> Option<String> {
+    let arguments = ["cat-file", "blob", &format!("HEAD:./{file}")];
+    let bytes = run(directory, &arguments, Duration::from_secs(10), 16 << 20)?;
+    String::from_utf8(bytes).ok()
+}
+
 /// Whether `directory` is in a shallow clone in which `theirs` is neither in the history of `ours` nor a parent of it.
 pub(crate) fn is_cut_off(directory: &Utf8Path, ours: &str, theirs: &str) -> bool {
     let shallow = query(directory, &["rev-parse", "--is-shallow-repository"]);

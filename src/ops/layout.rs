@@ -8,6 +8,7 @@ use crate::data::relocations::{group_of, relocated};
 use crate::data::tracking::with_known_copies;
 use crate::mesh::{Mesh, Service};
 use crate::push::retained::proven_balancers;
+use crate::state::data::Place;
 use crate::state::deployment::{DeploymentUpdate, Deployments};
 use crate::store::{Change, State};
 use crate::types::{NodeName, ServiceName};
@@ -93,4 +94,16 @@ pub(crate) fn with_running_instances(mesh: &Mesh, state: &State, includes_retain
             .extend(world.uses.holders(name).filter(counts).cloned());
     }
     running
+}
+
+/// The place of the live copy of `name`, and the other machine on which a push awaits that data.
+pub(crate) fn awaited_elsewhere<'a>(
+    state: &'a State,
+    name: &str,
+) -> Option<(&'a Place, &'a NodeName)> {
+    let copies = &state.deployments.data.services.get(name)?.copies;
+    copies.iter().find_map(|copy| {
+        let (place, _) = copy.destination.as_ref()?;
+        (place.node != copy.place.node).then_some((&copy.place, &place.node))
+    })
 }

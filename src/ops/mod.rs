@@ -22,6 +22,7 @@ pub(crate) mod ranking;
 pub(crate) mod reports;
 pub(crate) mod restart;
 pub(crate) mod restore;
+pub(crate) mod rollback;
 pub(crate) mod run;
 pub(crate) mod secrets;
 pub(crate) mod server_logs;

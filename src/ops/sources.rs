@@ -349,7 +349,21 @@ impl Sources for FsSources {
 
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError> {
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
-        cached(&mut cache.secrets, name, || self.read_secret(name))
+        cached(&mut cache.secrets, name, || {
+            self.read_secret(name, self.secrets.get(name))
+        })
+    }
+
+    fn secret_from(&self, name: &SecretName, source: &SecretSource) -> Result<Secret, SourceError> {
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        cached(&mut cache.secrets, name, || {
+            self.read_secret(name, Some(source))
+        })
+    }
+
+    fn fetched_secret(&self, name: &SecretName) -> Option<Secret> {
+        let cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        cache.secrets.get(name)?.clone().ok()
     }
 
     fn told_secrets(&self) -> Vec<Secret> {

@@ -1,11 +1,13 @@
 //! Loads a declaration's store for reading or writing.
 
+mod basis;
 mod deployed;
 mod identity;
 pub(crate) mod import;
 pub(crate) mod ownership;
 mod stale_checkout;
 pub(crate) mod transfer;
+pub(crate) mod uncommitted;
 
 use camino::Utf8PathBuf;
 
@@ -16,6 +18,7 @@ use crate::push::Superseded;
 use crate::store::{AccessChanges, MeshStore, State, Store as _, StoreError};
 use crate::types::{Era, StoreId};
 
+pub(crate) use basis::Basis;
 pub(crate) use deployed::deployed_machine;
 pub(crate) use identity::IdentityLoader;
 pub(crate) use stale_checkout::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
@@ -123,8 +126,9 @@ impl Writing {
         }
         let git = git::checkout(&folder);
         let superseded = superseded_by(&folder, &loaded, git.as_ref(), &mut store)?;
-        // A stale checkout may have an outdated recipient list.
-        let (recipients, access) = if superseded.is_some() || is_renamed {
+        // A stale checkout may have an outdated recipient list, and an invalid one an incomplete list.
+        let is_unreliable = superseded.is_some() || loaded.service_errors.is_some();
+        let (recipients, access) = if is_unreliable || is_renamed {
             (store.keep_recipients()?, AccessChanges::default())
         } else {
             let mut access = store.access_changes(&loaded.mesh.recipients)?;

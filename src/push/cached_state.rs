@@ -77,6 +77,11 @@ impl CachedState {
         self.is_scheduled = true;
     }
 
+    /// Composition does not read the deployed record.
+    pub fn deployed_mut(&mut self) -> &mut Vec<u8> {
+        &mut self.state.deployments.deployed
+    }
+
     /// Neither the survey nor the schedule depends on drains.
     pub fn drains_mut(&mut self) -> &mut OpenDrains {
         &mut self.state.deployments.drains

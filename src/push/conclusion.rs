@@ -25,7 +25,7 @@ use crate::compose::rules::services::Wait;
 use crate::compose::rules::singletons;
 use crate::compose::tunnel::{Tunnels, clear_pairs_note};
 use crate::data::problems::DataState;
-use crate::mesh::Mesh;
+use crate::mesh::{CheckoutState, Mesh};
 use crate::state::health::JobBinding;
 use crate::types::{FindingKind, NodeName, ServiceName, Severity};
 
@@ -143,10 +143,7 @@ pub(super) fn conclude(
     }
     let mut problems = open_problems(&world, &report);
     let is_unasked = |problem: &mut OpenProblem| {
-        problem.state == Some(DataState::Withheld)
-            && inputs
-                .keeping
-                .may_leave_edit(problem.service.as_ref(), &world)
+        problem.state == Some(DataState::Withheld) && inputs.deploy.works_from_record()
     };
     for problem in problems.extract_if(.., is_unasked) {
         inputs.note(problem.data_finding());
@@ -267,7 +264,15 @@ fn add_keeping(report: &mut Report, inputs: &Inputs<'_>, state: &CachedState, pr
     for warning in keeping.warnings(&progress.keeping) {
         inputs.note(warning);
     }
-    let left = keeping.left_behind(&inputs.sources, state, report);
+    // Another checkout's differences are no changes that the operator expects.
+    if inputs.deploy.checkout != CheckoutState::Current {
+        return;
+    }
+    keeping
+        .left_out()
+        .into_iter()
+        .for_each(|note| inputs.note(note));
+    let left = keeping.left_behind(&inputs.checkout_sources, state, report);
     let untouched = left.iter().filter(|node| !report.sent.contains(*node));
     report.current = report.current.saturating_sub(untouched.count());
     if let Some(note) = left_behind_note(&left) {

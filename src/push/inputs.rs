@@ -8,9 +8,9 @@ use super::cached_state::{CachedState, ScheduleInput};
 use super::keeping::Keeping;
 use super::remote::Remote;
 use super::{DeployOptions, Hooks, PushOptions};
-use crate::compose::Composer;
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::sources::Sources;
+use crate::compose::{Composer, with_recorded};
 use crate::delivery::traffic::{Operation, TrafficControl};
 use crate::delivery::{Dispatch, FormCache, Gate, Secrets, Target};
 use crate::mesh::Mesh;
@@ -26,7 +26,9 @@ pub(super) struct Inputs<'a> {
     pub options: &'a PushOptions,
     pub deploy: DeployOptions,
     pub composer: Composer,
+    /// The sources of `mesh`, some of which may come from the deployed record.
     pub sources: Arc<dyn Sources>,
+    pub checkout_sources: Arc<dyn Sources>,
     pub gate: Gate,
     pub remote: Remote,
     pub hooks: Hooks<'a>,
@@ -65,6 +67,7 @@ impl<'a> Inputs<'a> {
             options,
             deploy,
             composer,
+            checkout_sources: Arc::clone(&sources),
             sources,
             gate,
             remote,
@@ -77,15 +80,16 @@ impl<'a> Inputs<'a> {
 
     pub fn with_keeping(self, keeping: &'a Keeping<'a>) -> Self {
         let mesh = keeping.mesh();
-        let composer = if std::ptr::eq(mesh, self.mesh) {
-            self.composer
-        } else {
-            Composer::new(mesh, Arc::clone(&self.sources)).with_pinned(keeping.pinned_versions())
-        };
+        if std::ptr::eq(mesh, self.mesh) {
+            return Self { keeping, ..self };
+        }
+        let sources = with_recorded(mesh, Arc::clone(&self.sources));
+        let composer = Composer::new(mesh, Arc::clone(&sources));
         Self {
             mesh,
             keeping,
-            composer,
+            composer: composer.with_pinned(keeping.pinned_versions()),
+            sources,
             ..self
         }
     }

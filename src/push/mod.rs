@@ -20,6 +20,7 @@ mod cache_check;
 mod cached_state;
 mod conclusion;
 mod data;
+mod deployed;
 mod diff;
 pub(crate) mod dry_run;
 mod failures;
@@ -88,12 +89,13 @@ pub(crate) use superseded::{
 };
 pub(crate) use survey::{Reason, Survey, survey};
 pub(crate) use tunnel::handshakes::HandshakeTest;
-pub(crate) use versions::retained_contents;
+pub(crate) use versions::{Record, retained_contents};
 
 use crate::compose::sources::Sources;
 use crate::data::event::DataEvent;
+use crate::data::tracking::end_unassigned_waits;
 use crate::delivery::{Dispatch, Gate};
-use crate::mesh::Mesh;
+use crate::mesh::{CheckoutState, Mesh};
 use crate::provision::certificate::CertificateError;
 use crate::store::{Store, StoreError};
 use crate::types::{Digest, Finding, NodeName, RandomSource, ServiceName};
@@ -107,7 +109,7 @@ pub(crate) use images::execution::pending_images;
 use inputs::Inputs;
 pub(crate) use isolation::{outcomes, remedies::rollback_hints};
 use keeping::Keeping;
-pub(crate) use keeping::{Scope, deployed_exposures, refusals};
+pub(crate) use keeping::{DeployedMesh, Scope, adopt, deployed_exposures, refusals, rollbacks};
 pub(crate) use logins::probe::probe_logins;
 pub(crate) use remote::Remote;
 pub(crate) use report::job_waits::job_waits;
@@ -206,6 +208,21 @@ pub struct DeployOptions {
     pub(crate) restarts_site_daemons: bool,
     /// Whether the named machines are those of `--all`.
     pub(crate) names_all: bool,
+    /// `--network`.
+    pub(crate) delivers_network: bool,
+    pub(crate) checkout: CheckoutState,
+}
+
+impl DeployOptions {
+    /// Whether the push takes its services from the deployed record, and not from the checkout.
+    pub(crate) fn works_from_record(&self) -> bool {
+        self.recovers || !self.scope.is_everything()
+    }
+
+    /// Whether such a push takes the machines and routes from the checkout.
+    pub(crate) fn takes_network(&self) -> bool {
+        self.recovers || self.delivers_network
+    }
 }
 
 /// The I/O and randomness that a push depends on.
@@ -269,6 +286,8 @@ pub(crate) struct Hooks<'a> {
     pub progress: Option<&'a dyn Fn(DataEvent)>,
     /// Asks whether the writers of a service that grid cannot stop are stopped. Default: they are.
     pub confirm_stopped: Option<&'a dyn Fn(&ServiceName) -> bool>,
+    /// Asks the operator a question that `--yes` does not answer. Default: the answer is no.
+    pub ask: Option<&'a dyn Fn(&str) -> bool>,
     /// Receives each step before it runs.
     pub plan: Option<&'a RefCell<plan::Plan>>,
     /// Default: the machines that the couriers reach.
@@ -286,6 +305,7 @@ pub(crate) fn push_with_hooks(
     hooks: Hooks<'_>,
 ) -> Result<PushResult, PushError> {
     let mut state = begin(mesh, options, ports.store, ports.hear)?;
+    keeping::open_record(mesh, &ports.sources, &deploy, &mut state)?;
     let declared = Keeping::nothing(mesh);
     let mut inputs = Inputs::new(
         (&declared, ports.sources),
@@ -296,10 +316,18 @@ pub(crate) fn push_with_hooks(
         &state,
     );
     let mut progress = progress::Progress::default();
-    let reviewed = data::edits::review(&inputs, &mut state, &mut progress)?;
-    reviewed.amend(&mut inputs.deploy);
-    let mesh = reviewed.mesh.as_ref().unwrap_or(mesh);
-    let keeping = Keeping::decide(mesh, &inputs.sources, &inputs.deploy, &mut state)?;
+    let mut reviewed = data::edits::Reviewed::default();
+    if !inputs.deploy.works_from_record() {
+        if let Some(ask) = inputs.hooks.ask {
+            rollbacks::offer_to_end((&inputs.composer, mesh), &mut state, ask);
+        }
+        reviewed = data::edits::review(&inputs, &mut state, &mut progress)?;
+        reviewed.amend(&mut inputs.deploy);
+    }
+    let keeping = Keeping::decide(reviewed.mesh.as_ref().unwrap_or(mesh), &inputs, &mut state)?;
+    if inputs.deploy.recovers {
+        state.edit_data(|records| end_unassigned_waits(keeping.mesh(), records));
+    }
     let inputs = inputs.with_keeping(&keeping);
     let run = Run {
         inputs: &inputs,
@@ -322,12 +350,16 @@ fn begin<'s>(
     store: &'s mut dyn Store,
     emit: &mut dyn FnMut(Event),
 ) -> Result<StoredState<'s>, PushError> {
+    let state = StoredState::load(store, options)?;
+    // An outdated checkout may lack a deployed machine.
+    let is_known = |node: &NodeName| {
+        mesh.nodes.contains_key(node) || state.record.deployed.nodes.contains_key(node)
+    };
     if let Named::Nodes(named) = &options.named
-        && let Some(unknown) = named.iter().find(|node| !mesh.nodes.contains_key(*node))
+        && let Some(unknown) = named.iter().find(|node| !is_known(node))
     {
         return Err(PushError::UnknownNode(unknown.clone()));
     }
-    let state = StoredState::load(store, options)?;
     emit(Event::Began {
         mesh: mesh.name.clone(),
         push: state.push,

@@ -81,7 +81,8 @@ impl Run<'_> {
         if let Some(before) = before {
             self.refuse_aliases(&before)?;
         }
-        self.keep_versions();
+        self.keep_versions()?;
+        self.propose_entries();
         for note in advance_notes(&self.state.world(self.inputs.mesh)) {
             self.inputs.note_once(note);
         }
@@ -119,6 +120,7 @@ impl Run<'_> {
         self.minter().prune_accounts()?;
         self.minter().prune_identities()?;
         versions::record_versions(self.inputs, &mut self.state, &self.progress.sent)?;
+        self.complete_record()?;
         let services = self.end_isolation(|planner| planner.schedule().schedule)?;
         let mut result = conclude(self.inputs, &self.state, &self.progress, &left, services);
         number_rollbacks(&mut result.report.rollouts, || self.state.catalog())?;
@@ -167,6 +169,11 @@ impl Run<'_> {
         {
             let mesh = self.inputs.mesh;
             advise_hold(failure, mesh, &self.state.fleet, node);
+        }
+        if let Problem::NotReached(failure) | Problem::Uncertain(failure) = &mut problem
+            && let Some(hint) = self.inputs.keeping.address_hint(node)
+        {
+            failure.hint = Some(hint);
         }
         (self.emit)(Event::Failed {
             node: node.clone(),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::PushOptions;
 use super::batch::Send;
 use super::cached_state::CachedState;
-use super::versions::Catalog;
+use super::versions::{Catalog, Record, Versions};
 use crate::state::bundle::Content;
 use crate::state::data::DataRecords;
 use crate::state::deployment::{Deployment, DeploymentUpdate};
@@ -25,6 +25,9 @@ const MAX_BATCH_CHANGES: usize = 4096;
 pub(super) struct StoredState<'a> {
     pub store: &'a mut dyn Store,
     state: CachedState,
+    pub record: Record,
+    /// The contents that the uncommitted changes refer to.
+    unsaved_contents: Vec<Change>,
     /// Machines with uncommitted changes.
     unrecorded: BTreeSet<NodeName>,
     /// The other uncommitted changes.
@@ -40,6 +43,8 @@ impl<'a> StoredState<'a> {
         state.push = state.push.saturating_add(1);
         Ok(Self {
             store,
+            record: Record::load(&state)?,
+            unsaved_contents: Vec::new(),
             state: CachedState::new(state, options),
             unrecorded: BTreeSet::new(),
             deployment_update: DeploymentUpdate::default(),
@@ -52,6 +57,28 @@ impl<'a> StoredState<'a> {
         read(&self.state, self.store)
     }
 
+    /// Likewise with the deployed record.
+    pub fn with_record<T>(
+        &mut self,
+        work: impl FnOnce(&mut Record, &State, &mut dyn Store) -> T,
+    ) -> T {
+        work(&mut self.record, &self.state, self.store)
+    }
+
+    /// Those of the deployed versions `ids` that are stored.
+    pub fn versions(&mut self, ids: Vec<Digest>) -> Result<Versions, StoreError> {
+        self.record.versions(self.store, ids)
+    }
+
+    /// Makes the next commit include the changes of the deployed record.
+    pub fn save_record(&mut self) {
+        if let Some((mut contents, document)) = self.record.unsaved(&self.state) {
+            self.unsaved_contents.append(&mut contents);
+            self.state.deployed_mut().clone_from(&document);
+            self.deployment_update.deployed = Some(document);
+        }
+    }
+
     pub fn catalog(&mut self) -> Result<Catalog, StoreError> {
         Catalog::load(self.store, &self.state)
     }
@@ -59,9 +86,10 @@ impl<'a> StoredState<'a> {
     /// The stored contents among `wanted`, including the large files of kept versions.
     pub fn contents(&mut self, wanted: &BTreeSet<Digest>) -> Result<Contents, StoreError> {
         let mut found = self.store.contents(wanted)?;
+        let versions = self.state.deployments.versions();
         found.extend(super::versions::load_large_files(
             self.store,
-            &self.state.deployments,
+            versions.chain(self.record.used_versions()),
             wanted,
         )?);
         Ok(found)
@@ -101,6 +129,7 @@ impl<'a> StoredState<'a> {
     /// Commits `changes`, adding the push number to the first commit. A push without changes stores its number with its
     /// journal entry instead.
     pub fn commit(&mut self, mut changes: Vec<Change>) -> Result<(), StoreError> {
+        changes.append(&mut self.unsaved_contents);
         if self.deployment_update != DeploymentUpdate::default() {
             changes.push(Change::Deployments(std::mem::take(
                 &mut self.deployment_update,

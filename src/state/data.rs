@@ -36,9 +36,6 @@ pub(crate) struct DataRecords {
     /// The undelivered edits that could take a service away from its data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub edits: Vec<EditRecord>,
-    /// The assigned services with data that a machine had. A revocation or a loss does not make them new.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub established: BTreeSet<ServiceName>,
     /// The declared connections in clear, job queues and open routes that a machine had. They may return after a loss.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub exposures: BTreeSet<String>,

@@ -12,6 +12,7 @@ use super::drains::OpenDrains;
 use super::health::HealthRecords;
 use super::maintenance::Windows;
 use super::version::{Chunks, Version};
+use crate::mesh::Mesh;
 use crate::types::{Digest, NodeName, ServiceName};
 
 /// The rollouts, rollbacks and kept versions of a mesh.
@@ -26,6 +27,8 @@ pub struct Deployments {
     pub(crate) health: HealthRecords,
     pub(crate) images: super::images::ImageRecords,
     pub(crate) maintenance: Windows,
+    /// The [deployed record](super::deployed) as a compressed document, which many commands need not parse.
+    pub(crate) deployed: Vec<u8>,
 }
 
 /// A change to [`Deployments`].
@@ -39,6 +42,7 @@ pub struct DeploymentUpdate {
     pub(crate) health: Option<HealthRecords>,
     pub(crate) images: Option<super::images::ImageRecords>,
     pub(crate) maintenance: Option<Windows>,
+    pub(crate) deployed: Option<Vec<u8>>,
 }
 
 impl Deployments {
@@ -62,6 +66,9 @@ impl Deployments {
         if let Some(windows) = &update.maintenance {
             self.maintenance.clone_from(windows);
         }
+        if let Some(deployed) = &update.deployed {
+            self.deployed.clone_from(deployed);
+        }
         if let Some(health) = &update.health {
             self.health.clone_from(health);
         }
@@ -71,6 +78,20 @@ impl Deployments {
         if let Some(drains) = &update.drains {
             self.drains.clone_from(drains);
         }
+    }
+
+    /// The service whose rollback has taken `name` along, or else `name`.
+    pub(crate) fn rollback_origin<'a>(
+        &self,
+        mesh: &'a Mesh,
+        name: &'a ServiceName,
+    ) -> &'a ServiceName {
+        let mut chain = [name].into_iter().chain(mesh.leaders(name));
+        let origin = chain.find(|other| {
+            let rollback = self.services.get(*other).and_then(|stored| stored.rollback);
+            rollback.is_some_and(|rollback| !rollback.follows_leader)
+        });
+        origin.unwrap_or(name)
     }
 
     /// The versions that composition may need.
@@ -119,7 +140,7 @@ pub(crate) struct Deployment {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migrates_on: Option<NodeName>,
     pub rollback: Option<Rollback>,
-    /// Further declared versions that the rollback overrides, such as the one in the operator's checkout.
+    /// Further versions that a rollback overrides although it does not last, such as earlier failed ones.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub overridden: BTreeSet<Digest>,
     /// The versions named above, and those that a machine may have.
@@ -161,7 +182,13 @@ impl Deployment {
 
     /// Whether the deployment lasts while a checkout declares `version`.
     pub fn applies_to(&self, version: Digest) -> bool {
-        self.declared() == version || self.overridden.contains(&version)
+        self.declared() == version
+            || self.overridden.contains(&version)
+            || (self.has_lasting_rollback() && version != self.target)
+    }
+
+    pub fn has_lasting_rollback(&self) -> bool {
+        self.rollback.is_some_and(|rollback| rollback.lasts)
     }
 
     /// A version under which the deployment lasts, for a push that takes none from the checkout. The store has only the
@@ -208,4 +235,7 @@ pub(crate) struct Rollback {
     /// Whether the service was rolled back with the one that it follows. Both rollbacks then end together.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub follows_leader: bool,
+    /// Whether it overrides every version but its target. Otherwise any new version ends it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lasts: bool,
 }

@@ -58,12 +58,9 @@ impl Edit {
         matches!(self, Self::Path { .. } | Self::Database { .. })
     }
 
-    /// The former and the new provider, if they differ. A version names its providers.
-    pub fn providers(&self) -> Option<(&ServiceName, &ServiceName)> {
+    pub fn predecessor(&self) -> Option<&ServiceName> {
         match self {
-            Self::Database { from, to } if from.provider != to.provider => {
-                Some((&from.provider, &to.provider))
-            }
+            Self::Replacement { predecessor, .. } => Some(predecessor),
             _ => None,
         }
     }

@@ -111,7 +111,8 @@ pub(crate) struct HealthRecords {
     /// For each machine: the services whose pending change has failed there.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_changes: BTreeMap<NodeName, BTreeMap<ServiceName, FailedChange>>,
-    /// For each machine, by the digest of a release: the versions that a failure has left in that release.
+    /// For each machine, by the digest of a release: the versions that a failure has left in that release. Only
+    /// releases of grid before 0.3 wrote this.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub held_versions: BTreeMap<NodeName, BTreeMap<Digest, HeldVersions>>,
 }

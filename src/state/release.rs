@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use super::manifest::{Manifest, is_default_mode};
 use super::masks::Masks;
+use super::version::Version;
 use crate::mesh::{FileContent, FilePath, Mesh};
 use crate::types::{AbsolutePath, Digest, ReleasePath, ServiceName};
 
@@ -35,6 +36,8 @@ pub struct Release {
     /// For one send: the services of `--accept-data`.
     pub(crate) accepted: Vec<ServiceName>,
     pub(crate) home_pages: HomePageTests,
+    /// For one send: the versions of the services that were rendered, and not copied from the last release.
+    pub(crate) versions: BTreeMap<ServiceName, Arc<Version>>,
     masks: OnceLock<Masks>,
 }
 
@@ -68,6 +71,7 @@ impl Release {
             set_aside: Vec::new(),
             accepted: Vec::new(),
             home_pages: HomePageTests::default(),
+            versions: BTreeMap::new(),
             masks: OnceLock::new(),
         }
     }

@@ -9,6 +9,7 @@ use super::Release;
 use super::health::FailedChecks;
 use super::location::Location;
 use super::manifest::{Grant, Grants, ServiceManifest};
+use super::notes::ReleaseNotes;
 use crate::mesh::is_network_service;
 use crate::mesh::{Mesh, Node, SITE_SERVICE};
 use crate::types::{Digest, Era, NodeName, ServiceName, Token};
@@ -185,6 +186,8 @@ pub struct Machine {
     pub again: BTreeMap<ServiceName, u32>,
     /// Counters that force a grant list to be reloaded, after another machine closed accounts that may be shared.
     pub reloads: BTreeMap<ServiceName, u32>,
+    /// The origin of each release, by its digest.
+    pub notes: BTreeMap<Digest, ReleaseNotes>,
 }
 
 impl Machine {
@@ -201,6 +204,7 @@ impl Machine {
             former: Vec::new(),
             again: BTreeMap::new(),
             reloads: BTreeMap::new(),
+            notes: BTreeMap::new(),
         }
     }
 

@@ -30,7 +30,8 @@ use crate::state::manifest::Manifest;
 use crate::types::{Digest, Era, FormatHeader, Generation, NodeName, Salt, Secret, StoreId};
 
 pub(super) use deployment::{
-    CatalogRecord, DataAndHealth, DataRecord, DeploymentRecord, DrainsRecord, ImagesRecord,
+    CatalogRecord, DataAndHealth, DataRecord, DeployedRecord, DeploymentRecord, DrainsRecord,
+    ImagesRecord,
 };
 pub(super) use identities::{AuthoritiesRecord, IdentityRecord};
 pub(super) use machine::MachineRecord;
@@ -67,6 +68,8 @@ pub(super) mod name {
     pub const IMAGES: &str = "images";
     /// The services in maintenance. Optional.
     pub const MAINTENANCE: &str = "maintenance";
+    /// The deployed mesh. Optional.
+    pub const DEPLOYED: &str = "deployed";
     /// The contents that the last garbage collection kept. Optional, and not JSON.
     pub const CONTENT_INDEX: &str = "index";
     pub const DEPLOYMENTS: &str = "deployment/";
@@ -126,6 +129,7 @@ versioned!(
     Meta,
     CheckoutRecord,
     CatalogRecord,
+    DeployedRecord,
     DeploymentRecord,
     DataRecord,
     ImagesRecord,

@@ -224,6 +224,9 @@ impl<'a> Vault<'a> {
         if let Some(record) = self.record::<record::MaintenanceRecord>(name::MAINTENANCE)? {
             state.deployments.maintenance = record.into_windows();
         }
+        if let Some(record::DeployedRecord { document, .. }) = self.record(name::DEPLOYED)? {
+            state.deployments.deployed = document;
+        }
         if let Some(record::DataRecord { data, .. }) = self.record(name::DATA)? {
             state.deployments.data = data.records;
             state.deployments.health = data.health;

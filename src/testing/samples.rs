@@ -25,6 +25,7 @@ pub fn mesh(name: MeshName) -> Mesh {
         encryption: Encryption::Unset,
         unnamed_environment: None,
         kept_hosts: Default::default(),
+        recorded: Default::default(),
     }
 }
 

@@ -64,7 +64,9 @@ pub enum FieldNames {
 }
 
 /// The structure of Kubernetes resources, which changed independently of the field names.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, schemars::JsonSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, schemars::JsonSchema, Serialize,
+)]
 pub enum ResourceLayout {
     /// Seeds are in `spec.seeds`.
     #[default]
@@ -76,7 +78,7 @@ pub enum ResourceLayout {
 }
 
 /// The API group, version and field names used to render resources.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiGeneration {
     /// The group: `grid.praxis-proxy.io`, later `grid.praxis.fast`.
     pub group: ObjectName,

@@ -146,7 +146,7 @@ fn a_declaration_for_another_version_of_grid_is_exit_3() {
     let bench = Bench::new("[mesh]\nname = \"prod\"\ngrid = \">=99\"\n");
     insta::assert_snapshot!(bench.grid(&["status"]).exits(3).all(), @r#"
     $ grid status
-    ! error: mesh.toml:3:8: the declaration requires grid >=99, but this is grid 0.2.0
+    ! error: mesh.toml:3:8: the declaration requires grid >=99, but this is grid 0.3.0
     !   3 | grid = ">=99"
     !     |        ^^^^^^
     !     = install a matching version, or change `grid` in `[mesh]` to allow this one

@@ -219,13 +219,13 @@ fn machine_deployed_by_another_store_is_fenced_until_take_over() {
     $ grid push cygnus
     try  push 1  maria@lap3
     round 0  cygnus    named    never sent                            fenced: the machine has a release from another store
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
              the machine is unchanged
     round 1  atlas     flushed  never sent                            fenced: the machine has a release from another store
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
              the machine is unchanged
     round 1  borealis  flushed  never sent                            fenced: the machine has a release from another store
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 3 failed, 0 already current
     failed      atlas     see above

@@ -29,9 +29,9 @@ fn status_after_fenced_push_shows_other_store_and_hint() {
     $ grid status --exit-code
     try  last push 1
     NODE      STATE   DETAILS
-    atlas     fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
-    borealis  fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
-    cygnus    fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
+    atlas     fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
+    borealis  fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
+    cygnus    fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
     3 machines: 3 fenced
     ! next: atlas, borealis, cygnus have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`. If another project has the name try too, take over nothing, and give this mesh another `name`
     [exit 6]
@@ -44,7 +44,7 @@ fn status_after_fenced_push_shows_other_store_and_hint() {
     $ grid status cygnus --probe
     try  last push 1
     NODE    STATE   DETAILS
-    cygnus  fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
+    cygnus  fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
     1 machine: 1 fenced
     ! next: cygnus has a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`. If another project has the name try too, take over nothing, and give this mesh another `name`
     ");
@@ -68,21 +68,21 @@ fn fence_shows_last_log_lines_and_log_location() {
     $ grid push cygnus
     try  push 1  maria@lap3
     round 0  cygnus    named    never sent                            fenced: the machine has a release from another store
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
              earlier entries are in [DIR]/mesh/machines/cygnus/grid/log on cygnus
              the machine is unchanged
     round 1  atlas     flushed  never sent                            fenced: the machine has a release from another store
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
              earlier entries are in [DIR]/mesh/machines/atlas/grid/log on atlas
              the machine is unchanged
     round 1  borealis  flushed  never sent                            fenced: the machine has a release from another store
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
              earlier entries are in [DIR]/mesh/machines/borealis/grid/log on borealis
              the machine is unchanged
     fenced: 0 machines sent, 3 failed, 0 already current
@@ -117,9 +117,9 @@ fn second_store_copy_to_rotate_is_fenced_and_closes_no_account() {
     $ grid push --behind
     try  push 2  maria@lap3
     round 0  atlas     flushed  grants of accounts: +billing (generation 2)  fenced: the machine has a release from a later push (2) by another copy of this store
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --behind: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --behind: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --behind: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --behind: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
     failed      atlas  see above

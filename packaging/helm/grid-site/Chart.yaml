@@ -2,6 +2,6 @@ apiVersion: v2
 name: grid-site
 description: The grid site daemon, configured by a GridNetwork
 type: application
-version: 0.2.0
-appVersion: 0.2.0
+version: 0.3.0
+appVersion: 0.3.0
 kubeVersion: ">=1.26.0-0"

@@ -26,6 +26,7 @@ use crate::ops::backup::{
     self, AcceptedDatabases, Backup, BackupReport, Destination, NO_DATA, SavedArchive,
 };
 use crate::ops::data::{DataFailure, services_with_data};
+use crate::ops::store::Basis;
 use crate::store::{Change, MeshStore, Store as _};
 use crate::types::FindingKind;
 
@@ -82,6 +83,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
 }
 
 fn back_up(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
+    context.work_from(Basis::deployed(&arguments.service));
     let reading = context.reading()?;
     let (mut view, directory) = match &arguments.all {
         Some(parent) => {

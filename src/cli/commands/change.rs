@@ -19,17 +19,21 @@ use crate::mesh::{Loaded, Mesh};
 use crate::ops::accounts::databases::closed_account_note;
 use crate::ops::push::{previous_name, rename_warning};
 use crate::provision::ProvisionId;
-use crate::push::{Reason, Survey, pending_lockouts, survey};
+use crate::push::{Reason, Record, Survey, pending_lockouts, survey};
 use crate::store::{Change, State, Store as _};
 use crate::types::{NodeName, ServiceName};
 
 /// Commits `changes` with a journal entry, then reports them.
 pub(super) fn commit(
     context: &mut Context,
-    writing: Writing,
+    mut writing: Writing,
     changes: Vec<Change>,
     changed: Vec<Changed>,
 ) -> crate::cli::Result {
+    // A machine is behind relative to the checkout.
+    if writing.loaded.service_errors.is_none() {
+        writing.loaded.use_declared();
+    }
     let composer = composer(context, &writing.folder, &writing.loaded);
     commit_with(context, writing, &composer, changes, changed)
 }
@@ -125,7 +129,10 @@ pub(super) fn report(
             show(context, &view, missing)?;
             Exit::Done
         }
-        _ => conclude(context, &view, missing)?,
+        _ => {
+            let needs_no_code = view.changes_only_credentials(&Record::load(state)?.deployed);
+            conclude(context, &view, missing, needs_no_code)?
+        }
     };
     if !context.ui.json {
         for note in &shared {
@@ -238,11 +245,16 @@ fn kept_hints(mesh: &Mesh, survey: &Survey, changed: &[Changed]) -> Vec<String> 
 
 /// Prints `view` as JSON, or as text with a hint to push.
 pub(super) fn finish(context: &mut Context, view: ChangeView) -> crate::cli::Result {
-    conclude(context, &view, None)
+    conclude(context, &view, None, false)
 }
 
 /// `missing` is the error of a missing source, which makes `view.behind` a guess.
-fn conclude(context: &mut Context, view: &ChangeView, missing: Option<&str>) -> crate::cli::Result {
+fn conclude(
+    context: &mut Context,
+    view: &ChangeView,
+    missing: Option<&str>,
+    needs_no_code: bool,
+) -> crate::cli::Result {
     if context.ui.json {
         context.ui.json(view, false)?;
         if let Some(cause) = missing {
@@ -252,7 +264,7 @@ fn conclude(context: &mut Context, view: &ChangeView, missing: Option<&str>) -> 
     }
     show(context, view, missing)?;
     if !view.behind.is_empty() {
-        context.ui.hint(if view.changes_only_credentials() {
+        context.ui.hint(if needs_no_code {
             "deploy the change with `grid push --keep-versions`"
         } else if missing.is_some() {
             "run `grid push --behind` from a checkout that has all sources"

@@ -11,6 +11,7 @@ use crate::delivery::Target;
 use crate::mesh::{Mesh, Service};
 use crate::ops::accounts::select::{AccountError, check_plausible};
 use crate::ops::layout::with_running_instances;
+use crate::ops::store::Basis;
 use crate::ops::{accounts, connect, exec};
 use crate::provision::{ProvisionError, ProvisionId};
 use crate::store::State;
@@ -39,6 +40,9 @@ pub struct Arguments {
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
+    let names = arguments.account.split('/').take(1).map(str::to_owned);
+    let names: Vec<_> = names.chain(arguments.node.clone()).collect();
+    context.work_from(Basis::deployed(&names));
     let reading = context.reading()?;
     let (mesh, state) = (&reading.loaded.mesh, &reading.state);
     let (provider, consumer) = match arguments.account.split_once('/') {

@@ -21,6 +21,7 @@ use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::first_of;
 use crate::cli::ui::Line;
 use crate::mesh::{Mesh, Service};
+use crate::ops::store::Basis;
 use crate::types::{Command, NodeName};
 
 /// Arguments of `grid exec`.
@@ -101,6 +102,9 @@ impl Arguments {
 }
 
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
+    if let Some(service) = &arguments.service {
+        context.work_from(Basis::deployed(arguments.nodes.iter().chain([service])));
+    }
     let reading = context.reading()?;
     let (directory, mesh) = (&reading.folder, &reading.loaded.mesh);
     let service = arguments.service.as_deref().map(|name| {

@@ -3,6 +3,7 @@
 mod volume;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use camino::Utf8Path;
@@ -14,6 +15,7 @@ use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::{list, short_list};
 use crate::cli::ui::Line;
 use crate::cli::view::Changed;
+use crate::compose::sources::Sources;
 use crate::mesh::{Loaded, Mesh};
 use crate::ops::forget::{Scope, forgettable, unfinished_handover};
 use crate::state::sent::Machine;
@@ -92,7 +94,14 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let touched = known
         .iter()
         .map(|(node, _)| (node.clone(), scope.touched()));
-    let record = crate::ops::forget::keep_data_record(&writing.loaded, &writing.state);
+    let mut gone = Vec::new();
+    if matches!(scope, Scope::Machine) {
+        gone.extend(known.iter().map(|(node, _)| node));
+    }
+    let sources: Arc<dyn Sources> =
+        context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);
+    let stored = (&writing.state, &mut writing.store as _);
+    let record = crate::ops::forget::keep_records((&writing.loaded, &sources), stored, &gone)?;
     context.commit(&mut writing, changes.chain(record).collect(), touched)?;
     let state = writing.store.load()?;
     for (node, machine) in &known {

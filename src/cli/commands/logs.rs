@@ -9,6 +9,7 @@ use crate::cli::output::phrases::list;
 use crate::mesh::application::unit_prefix;
 use crate::ops::layout::with_running_instances;
 use crate::ops::processes::JournalQuery;
+use crate::ops::store::Basis;
 use crate::ops::{server_logs, site_service};
 use crate::types::Command;
 
@@ -44,6 +45,9 @@ pub struct Arguments {
 }
 
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
+    context.work_from(Basis::deployed(
+        arguments.nodes.iter().chain([&arguments.service]),
+    ));
     let reading = context.reading()?;
     let directory = &reading.folder;
     let mesh = &with_running_instances(

@@ -15,6 +15,7 @@ use crate::compose::replacements::domains::route_of;
 use crate::mesh::Mesh;
 use crate::ops::maintenance::{self, Order};
 use crate::ops::push::{Preparation, PushRequest, Targets};
+use crate::ops::store::Basis;
 use crate::push::{DeployOptions, Scope};
 use crate::types::{ServiceName, nearest};
 
@@ -77,6 +78,7 @@ impl Arguments {
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let (order, now) = (arguments.order()?, context.started);
+    context.work_from(Basis::deployed([]));
     let (directory, loaded) = context.load()?;
     // The store decides, because the checkout may be older or newer than the deployed service.
     let service = &name(&arguments.service, ServiceName::new)?;

@@ -48,6 +48,7 @@ use clap::Subcommand;
 use super::Result;
 use super::context::Context;
 use super::exit::CommandError;
+use crate::ops::store::Basis;
 
 pub use completions::Shell;
 pub use library::Push;
@@ -166,8 +167,8 @@ fn needs_sources(command: &Command) -> bool {
         Command::Push(arguments) => !arguments.keep_versions,
         Command::Rollback(arguments) => arguments.flush,
         Command::Restart(arguments) => arguments.flush,
-        Command::Restore(arguments) => arguments.pushes(),
-        Command::Assign(_)
+        Command::Restore(_)
+        | Command::Assign(_)
         | Command::Unassign(_)
         | Command::Issue(_)
         | Command::Revoke(_)
@@ -200,6 +201,16 @@ fn needs_sources(command: &Command) -> bool {
 pub(super) fn run(context: &mut Context, command: Command) -> Result {
     if !needs_sources(&command) {
         context.tolerate_missing_sources();
+    }
+    if let Command::Issue(_)
+    | Command::Revoke(_)
+    | Command::Rotate(_)
+    | Command::Secret(_)
+    | Command::Provisions(_)
+    | Command::Trust(_)
+    | Command::Exec(_) = command
+    {
+        context.work_from(Basis::Either);
     }
     match without_json(&command) {
         Some(name) if context.ui.json => {

@@ -10,6 +10,7 @@ use crate::cli::output::phrases::bytes;
 use crate::cli::ui::{Line, TextStyle};
 use crate::ops::processes::ProcessState;
 use crate::ops::processes::listing::{ListedProcess, list, parse_time};
+use crate::ops::store::Basis;
 
 const HEADERS: [&str; 9] = [
     "PROCESS", "MACHINE", "STATE", "UPTIME", "RESTARTS", "MEMORY", "CPU", "LAST RUN", "NEXT RUN",
@@ -29,6 +30,7 @@ pub struct Arguments {
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
+    context.work_from(Basis::deployed(&arguments.service));
     let reading = context.reading()?;
     let (mesh, fleet) = (&reading.loaded.mesh, &reading.state.fleet);
     let deployed = fleet.values().flat_map(|machine| machine.services());

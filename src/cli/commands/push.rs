@@ -19,7 +19,7 @@ use crate::ops::push::{
     DEFAULT_PARALLEL, Declaration, DryRun, Preparation, PushRequest, Targets, forgotten,
     no_preparation, other_projects, prepare_fallback, run_push,
 };
-use crate::ops::store::MAX_JOURNAL_ENTRIES;
+use crate::ops::store::{Basis, MAX_JOURNAL_ENTRIES};
 use crate::push::problems::{blocking_holds, data_problems};
 use crate::push::{DataOptions, DeployOptions, PushOptions, PushResult, Scope};
 
@@ -57,9 +57,12 @@ pub struct Arguments {
     /// Continue halted rollouts. Without machines, implies --behind
     #[arg(long)]
     resume: bool,
-    /// Deliver only accounts, secrets and the settings outside versions. Without machines, implies --behind
+    /// Deliver only accounts, secrets and `stopped`, to the deployed services. Without machines, implies --behind
     #[arg(long, conflicts_with_all = ["resume", "take_over", "migrate", "retire_balancer"])]
     pub(super) keep_versions: bool,
+    /// With --keep-versions: also deliver the checkout's machines, routes, `encrypt` and addresses of managed providers
+    #[arg(long, requires = "keep_versions")]
+    network: bool,
     /// Maximum number of concurrent sends
     #[arg(long, value_name = "N", default_value_t = DEFAULT_PARALLEL, value_parser = clap::value_parser!(u16).range(1..=1024))]
     parallel: u16,
@@ -141,7 +144,17 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             "no machines specified: use `grid push NODE…` (names or @TAG), `grid push --behind` or `grid push --all`",
         ));
     }
-    let (directory, loaded) = context.load()?;
+    let mut deploy_options = DeployOptions {
+        resume: arguments.resume,
+        delivers_network: arguments.network,
+        ..DeployOptions::default()
+    };
+    if arguments.keep_versions {
+        deploy_options.scope = Scope::keep_versions();
+        let names = arguments.nodes.iter().chain(&arguments.accept_data);
+        context.work_from(Basis::for_push(names, &deploy_options));
+    }
+    let (directory, loaded) = context.declaration()?;
     let released = context.choose(&directory, &loaded.mesh, &arguments.retire_balancer)?;
     let targets = targets(
         context,
@@ -159,14 +172,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             ..PushOptions::behind(context.today)
         },
         deploy: DeployOptions {
-            resume: arguments.resume,
-            scope: if arguments.keep_versions {
-                Scope::keep_versions()
-            } else {
-                Scope::Everything
-            },
             data: arguments.data_options(context, (&directory, &loaded))?,
-            ..DeployOptions::default()
+            ..deploy_options
         },
         allows_older: arguments.older,
         parallel: arguments.parallel,
@@ -223,6 +230,14 @@ pub(super) fn deploy(
             &stored,
             summary::Mode::Push,
         )?;
+    }
+    for (name, rollout) in &result.report.rollouts {
+        let is_named = rollout.lasting_rollback.as_ref() == Some(name);
+        if is_named && rollout.since == result.report.push && !context.ui.json {
+            context.ui.hint(&format!(
+                "pushes keep this version of {name}; once the fault is fixed, run `grid rollback {name} --end`"
+            ));
+        }
     }
     let fallback = prepare_fallback(&mut Terminal::new(context), &mut writing, request, &result)?;
     drop(writing.store);

@@ -9,6 +9,7 @@ use crate::cli::context::Context;
 use crate::cli::duration::parse_wait;
 use crate::cli::exit::CommandError;
 use crate::ops::push::{Preparation, PushRequest, Targets};
+use crate::ops::store::Basis;
 use crate::ops::{restart, site_service};
 use crate::push::{DeployOptions, Named, Scope};
 
@@ -41,7 +42,12 @@ pub struct Arguments {
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    let (directory, loaded) = context.load()?;
+    if !arguments.flush {
+        context.work_from(Basis::deployed(
+            arguments.nodes.iter().chain([&arguments.service]),
+        ));
+    }
+    let (directory, loaded) = context.declaration()?;
     let (mesh, today) = (&site_service::added_to(&loaded.mesh), context.today);
     let (service, mut nodes) =
         context.choose_service(&directory, mesh, &arguments.service, &arguments.nodes)?;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Args;
 
 use super::data::{
-    access, choose, choose_deployed, confirm, confirm_stopped, failure, hints, report_problems,
+    access, choose_deployed, confirm, confirm_stopped, failure, hints, report_problems,
     with_json_failure,
 };
 use crate::cli::backup_path;
@@ -22,7 +22,9 @@ use crate::data::archive::Archive;
 use crate::data::restore::Selection;
 use crate::delivery::Couriers;
 use crate::ops::data::DataFailure;
+use crate::ops::layout::awaited_elsewhere;
 use crate::ops::restore::{Restore, RestoredArchive, open_archive};
+use crate::ops::store::Basis;
 use crate::store::{Change, Store as _};
 use crate::types::FindingKind;
 
@@ -73,12 +75,6 @@ pub struct Arguments {
     wait: Option<Duration>,
 }
 
-impl Arguments {
-    pub(super) fn pushes(&self) -> bool {
-        self.all.is_some()
-    }
-}
-
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let result = match (&arguments.all, &arguments.service, &arguments.file) {
         (Some(directory), ..) => recovery::run(context, directory, arguments),
@@ -102,17 +98,13 @@ fn restore_service(
     file: &Path,
 ) -> crate::cli::Result {
     // Report an unknown name before reading the archive.
-    let (directory, loaded) = context.load()?;
-    let declaration = (directory.as_path(), &loaded);
-    if choose(context, declaration, name, &arguments.node).is_err() {
-        choose_deployed(
-            context,
-            declaration,
-            &context.reading()?.state,
-            name,
-            &arguments.node,
-        )?;
-    }
+    context.work_from(Basis::deployed(&arguments.service));
+    let reading = context.reading()?;
+    let (directory, loaded) = (reading.folder, reading.loaded);
+    choose_deployed(context, (&directory, &loaded), &reading.state, name, &[])?;
+    context
+        .choose(&directory, loaded.declared(), &arguments.node)
+        .or_else(|_| context.choose(&directory, &loaded.mesh, &arguments.node))?;
     let (storage, file) = backup_path::file(&context.ui, file)?;
     let archive = open_archive(&storage, &file, context.identity()?).map_err(failure)?;
     let wait = arguments.wait.unwrap_or_default();
@@ -135,6 +127,9 @@ fn restore_locked(
     name: &str,
     archive: &Archive,
 ) -> crate::cli::Result {
+    if goes_to_awaited_machine(context, writing, arguments, name)? {
+        writing.loaded.use_declared();
+    }
     let (declaration, store) = (
         (writing.folder.as_path(), &writing.loaded),
         &mut writing.store,
@@ -186,6 +181,40 @@ fn restore_locked(
         }
         Err(cause) => Err(failed(cause)),
     }
+}
+
+/// Whether the restore is for the machine on which a push awaits the data, and not for that of the live copy.
+fn goes_to_awaited_machine(
+    context: &mut Context,
+    writing: &Writing,
+    arguments: &Arguments,
+    name: &str,
+) -> Result<bool, CommandError> {
+    let (loaded, folder) = (&writing.loaded, writing.folder.as_path());
+    let (Some((live, awaited)), Some(service), Some(declared)) = (
+        awaited_elsewhere(&writing.state, name),
+        loaded.mesh.services.get(name),
+        loaded.declared().services.get(name),
+    ) else {
+        return Ok(false);
+    };
+    if !declared.nodes.contains(awaited) || loaded.service_errors.is_some() {
+        return Ok(false);
+    }
+    if !arguments.node.is_empty() {
+        let chosen = context.choose(folder, loaded.declared(), &arguments.node);
+        return Ok(chosen.is_ok_and(|nodes| nodes.contains(awaited)));
+    }
+    let (recipients, gate) = (&writing.sealed_for, context.gate()?);
+    let access = access(context, (folder, loaded), recipients, &writing.state, gate);
+    if !matches!(access.control(service).is_bare(live), Ok(false)) {
+        return Ok(true);
+    }
+    let running = &live.node;
+    Err(CommandError::usage(format!(
+        "cannot restore {name}: its live copy is on {running}, but a push awaits the data on {awaited}"
+    ))
+    .hint(format!("pass `--node {running}` or `--node {awaited}`")))
 }
 
 fn confirm_replacement(

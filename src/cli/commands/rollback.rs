@@ -7,12 +7,14 @@ use clap::Args;
 use super::push;
 use crate::cli::context::Context;
 use crate::cli::duration::parse_wait;
-use crate::cli::exit::CommandError;
+use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::Line;
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Mesh, Service};
 use crate::ops::push::{Preparation, PushRequest, Targets};
-use crate::push::{DeployOptions, RollbackError, Scope, roll_back, with_followers};
+use crate::ops::rollback;
+use crate::ops::store::Basis;
+use crate::push::{DeployOptions, RollbackError, Scope, with_followers};
 use crate::types::{ServiceName, nearest};
 
 /// Arguments of `grid rollback`.
@@ -21,11 +23,12 @@ use crate::types::{ServiceName, nearest};
         grid rollback app              the version before the one last pushed\n  \
         grid rollback app --to 41      the version of push 41 in `grid history`\n  \
         grid rollback app api          both services, or neither if one is refused\n  \
+        grid rollback app --end        let pushes deploy app again\n  \
         grid rollback app --dry-run    preview without changing anything\n\n\
         Delivers the earlier files, templates, variables and commands with current credentials, in the service's waves \
-        and without running `migrate`. The last five versions are kept. The rollback lasts while the last pushed \
-        version, or that of this checkout, is declared. A service that `follows` a named one returns to the version that it had at the same push.\n\n\
-        Every other service keeps its version, as in `grid push --keep-versions`, so no sources are needed. Output and exit codes are those of `grid push`.")]
+        and without running `migrate`. The last five versions are kept. The rollback lasts until the checkout declares its \
+        target, or until --end. If it only withdraws a version that has failed, any new version ends it. A service that `follows` a named one returns to the version that it had at the same push.\n\n\
+        Every other service keeps its version, as in `grid push --keep-versions`, so no sources or current checkout are needed. Output and exit codes are those of `grid push`.")]
 pub struct Arguments {
     /// The services to roll back
     #[arg(value_name = "SERVICE", required = true)]
@@ -33,6 +36,9 @@ pub struct Arguments {
     /// Return to the version of this push. Default: the previous version
     #[arg(long, value_name = "PUSH")]
     to: Option<u64>,
+    /// End the rollback, so that the next push deploys its checkout's version. Contacts no machine
+    #[arg(long, conflicts_with_all = ["to", "flush", "dry_run"])]
+    end: bool,
     /// Also deliver the pending changes to every machine that is behind
     #[arg(long)]
     pub(super) flush: bool,
@@ -48,7 +54,20 @@ pub struct Arguments {
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    let (directory, loaded) = context.load()?;
+    if arguments.end {
+        return end(context, arguments);
+    }
+    if !arguments.flush {
+        let rolled_back = arguments.service.iter().filter_map(|one| one.parse().ok());
+        let deploy = DeployOptions {
+            scope: Scope::KeepVersions {
+                rolled_back: rolled_back.collect(),
+            },
+            ..DeployOptions::default()
+        };
+        context.work_from(Basis::for_push(&arguments.service, &deploy));
+    }
+    let (directory, loaded) = context.declaration()?;
     let named = services(&loaded.mesh, arguments)?;
     let affected = with_followers(&loaded.mesh, &named);
     let nodes = affected.iter().flat_map(|service| &service.nodes);
@@ -73,25 +92,24 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         },
         ..PushRequest::new(targets, context.today)
     };
-    let has_small_store = context.location(&directory)?.has_small_quota();
     let mut settings = CourierSettings::new(directory.clone());
     settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
     let couriers = (!arguments.dry_run).then(|| context.couriers(settings, &loaded));
     let print_note = context.ui.stderr_printer();
     let prepare: Preparation<'_, CommandError> = &|mesh, store, sources| {
-        let named = services(mesh, arguments)?;
-        let notes = roll_back(
+        let named = services(mesh, arguments)?.into_iter();
+        let names: Vec<_> = named.map(|service| service.name.clone()).collect();
+        let notes = rollback::start(
             mesh,
-            &named,
+            &names,
             arguments.to,
             store,
             sources,
             couriers.as_ref(),
-            has_small_store,
         )
         .map_err(|(service, error)| match (service, error) {
             (_, RollbackError::Store(error)) => error.into(),
-            (Some(service), error) => refusal(service, &error, arguments),
+            (Some(service), error) => refusal(&service, &error, arguments),
             (None, error) => CommandError::usage(format!("cannot roll back: {error}")),
         })?;
         for note in notes {
@@ -105,6 +123,25 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         push::deploy
     };
     execute(context, (directory, loaded), &request, prepare)
+}
+
+fn end(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
+    context.work_from(Basis::Either);
+    let mut writing = context.writing("rollback --end", arguments.wait.unwrap_or_default())?;
+    let (mut changes, mut lines) = (Vec::new(), Vec::new());
+    for Service { name, .. } in services(&writing.loaded.mesh, arguments)? {
+        let change = rollback::end(&writing.loaded.mesh, &writing.state, name);
+        lines.push(Line::of(match change {
+            Some(_) => format!(
+                "the rollback of {name} has ended; the next push deploys its checkout's version"
+            ),
+            None => format!("{name} is not rolled back"),
+        }));
+        changes.extend(change);
+    }
+    context.commit(&mut writing, changes, [])?;
+    lines.iter().for_each(|line| context.ui.note(line));
+    Ok(Exit::Done)
 }
 
 fn refusal(service: &ServiceName, error: &RollbackError, arguments: &Arguments) -> CommandError {

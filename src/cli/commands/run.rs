@@ -15,6 +15,7 @@ use crate::cli::ui::Line;
 use crate::mesh::Service;
 use crate::mesh::application::{ProcessName, Schedule};
 use crate::ops::layout::with_running_instances;
+use crate::ops::store::Basis;
 use crate::ops::text::quoted;
 use crate::ops::{exec, run};
 use crate::types::Command;
@@ -51,6 +52,9 @@ pub struct Arguments {
 }
 
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
+    context.work_from(Basis::deployed(
+        arguments.node.iter().chain([&arguments.service]),
+    ));
     let reading = context.reading()?;
     let (declared, state) = (&reading.loaded.mesh, &reading.state);
     let mesh = &with_running_instances(declared, state, false);

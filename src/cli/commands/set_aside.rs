@@ -13,6 +13,7 @@ use crate::cli::ui::Line;
 use crate::cli::view::set_aside::{MachineSetAside, SetAsideView};
 use crate::delivery::inspect::Inspection;
 use crate::delivery::{StepKind, failure};
+use crate::ops::store::Basis;
 use crate::types::{NodeName, ServiceName};
 
 /// Arguments of `grid set-aside`.
@@ -40,6 +41,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let service = service
         .map(|text| name(text, ServiceName::new))
         .transpose()?;
+    context.work_from(Basis::deployed(&arguments.nodes));
     let reading = context.reading()?;
     let nodes = context.machines_to_query(&reading, &arguments.nodes)?;
     let list = |node| (node, Inspection::SetAside(service.clone()));

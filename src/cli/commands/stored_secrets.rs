@@ -67,7 +67,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
 }
 
 fn set(context: &mut Context, name: &str) -> crate::cli::Result {
-    let (folder, loaded) = context.load()?;
+    let (folder, loaded) = context.declaration()?;
     let secret = declared(&loaded.mesh, name)?;
     // Read first, so that a prompt does not hold the lock.
     let value = read_value(context, &secret)?;

@@ -40,6 +40,10 @@ impl Context {
         folder: &Utf8Path,
         loaded: &Loaded,
     ) -> Result<StoreLocation, CommandError> {
+        // A syntax error may hide the setting.
+        if loaded.service_errors.is_some() {
+            return self.location(folder);
+        }
         self.locate(folder, || Ok(loaded.store.clone()))
     }
 

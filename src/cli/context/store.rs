@@ -28,10 +28,15 @@ impl Context {
     pub(in crate::cli) fn reading_of(
         &self,
         folder: Utf8PathBuf,
-        loaded: Loaded,
+        mut loaded: Loaded,
     ) -> Result<Reading, CommandError> {
+        loaded.use_declared();
         let mut store = self.open_if_present(&folder, &loaded)?;
-        let (reading, access) = Reading::load(folder, loaded, store.as_mut())?;
+        if !self.basis.is_checkout() {
+            store = store.map(MeshStore::kept_open);
+        }
+        let (mut reading, access) = Reading::load(folder, loaded, store.as_mut())?;
+        self.apply_basis_to_reading(&mut reading, store.as_mut())?;
         self.set_pending_access(access);
         self.use_stored_secrets(&reading.state);
         Ok(reading)
@@ -96,12 +101,16 @@ impl Context {
     pub fn writing_to(
         &mut self,
         folder: Utf8PathBuf,
-        loaded: Loaded,
+        mut loaded: Loaded,
         what: &str,
         wait: Duration,
     ) -> Result<Writing, CommandError> {
         let loaded_at = Instant::now();
+        loaded.use_declared();
         let location = self.location_of(&folder, &loaded)?;
+        if loaded.service_errors.is_some() && !location.exists()? {
+            self.check_errors(&loaded)?;
+        }
         let identity = self.identity_for(&location)?;
         // Creating a store in a named location deserves a note, because the name may be a typo.
         let mut is_new = self.store_dir.is_some() && !location.exists()?;
@@ -130,6 +139,11 @@ impl Context {
         self.use_stored_secrets(&writing.state);
         self.report_recipients(&mut writing, &update)?;
         self.print_warnings(&writing.store);
+        self.apply_basis(
+            (&writing.folder, &mut writing.loaded),
+            (&writing.state, &mut writing.store),
+            writing.superseded.is_some(),
+        )?;
         Ok(writing)
     }
 

@@ -20,8 +20,10 @@ pub(crate) fn lines(rollouts: &BTreeMap<ServiceName, RolloutStatus>) -> Vec<Line
             line(TextStyle::Warn, text, String::new());
         }
         if let Some(to) = status.rolled_back_to {
-            let detail =
-                format!(" to the version of push {to}, until its declared version changes");
+            let detail = format!(
+                " to the version of push {to}, until {}",
+                rollback_end(status)
+            );
             line(TextStyle::Warn, format!("{service} is rolled back"), detail);
         }
         let not_updated = match &status.held {
@@ -68,6 +70,14 @@ pub(crate) fn lines(rollouts: &BTreeMap<ServiceName, RolloutStatus>) -> Vec<Line
         }
     }
     lines
+}
+
+/// The event that ends a rollback.
+pub(super) fn rollback_end(status: &RolloutStatus) -> String {
+    match &status.lasting_rollback {
+        Some(origin) => format!("`grid rollback {origin} --end`"),
+        None => "its declared version changes".to_owned(),
+    }
 }
 
 /// The notes for the diff of `node`, on the rollbacks of its services that the next push ends.

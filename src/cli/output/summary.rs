@@ -89,8 +89,9 @@ pub(crate) fn print(
                 .take_if(|to| Some(*to) != outcome.push)
         {
             lines.push(Line::of(format!(
-                "the rollback of {} to push {to} stays due, until its declared version changes",
-                outcome.service
+                "the rollback of {} to push {to} stays due, until {}",
+                outcome.service,
+                super::rollouts::rollback_end(status)
             )));
         }
     }

@@ -4,6 +4,7 @@ mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::state::deployed::Deployed;
 use crate::types::{NodeName, SecretName, ServiceName};
 
 /// The result of a command that changes the mesh.
@@ -211,8 +212,21 @@ pub enum Changed {
 
 impl ChangeView {
     /// Whether `grid push --keep-versions` delivers all changes.
-    pub fn changes_only_credentials(&self) -> bool {
+    pub(crate) fn changes_only_credentials(&self, deployed: &Deployed) -> bool {
         let is_credential = |changed: &Changed| {
+            // A consumer that has never run needs a version too.
+            if let Changed::Minted {
+                provider,
+                consumer,
+                by_hand,
+                ..
+            } = changed
+            {
+                let has_run = |name| deployed.instances(name).next().is_some();
+                let entry = deployed.entry(consumer).map(|entry| &entry.service);
+                let consumes = entry.is_some_and(|one| one.consumes.contains_key(provider));
+                return has_run(provider) && (*by_hand || (consumes && has_run(consumer)));
+            }
             matches!(
                 changed,
                 Changed::Rotated { .. }

@@ -22,10 +22,7 @@ pub(in crate::compose) fn script(service: &Service, files: &[FileEntry]) -> Opti
         if service.traits().uses_system_locales {
             script.line(DEFAULT_LOCALE);
         }
-        if setup
-            .loopback_server
-            .is_some_and(|server| server.has_socket_unit)
-        {
+        if setup.has_loopback_server && service.traits().has_socket_unit {
             // The package stays even if a later command fails.
             script
                 .include(include_str!("mariadb_socket.sh"))
@@ -88,15 +85,12 @@ pub(in crate::compose) fn requirements_script(service: &Service) -> Option<Strin
     if let Some(user) = user {
         script.line(format!("require_user {user}"));
     }
-    if setup
-        .loopback_server
-        .is_some_and(|server| server.has_socket_unit)
-    {
+    if setup.has_loopback_server && service.traits().has_socket_unit {
         script
             .include(include_str!("mariadb_socket.sh"))
             .line("require_closed_server");
     }
-    let mut units = setup.server_units.join(" ");
+    let mut units = service.server_units().join(" ");
     if let Some(port) = service.redis_instance_port() {
         script.include(shell_library::REDIS_INSTANCE);
         units = format!("\"$(instance_unit {port} | grep . || echo redis-server)\" {units}");

@@ -236,7 +236,7 @@ pub(super) fn select(world: &World<'_>, node: &Node) -> BTreeSet<Port> {
                 .any(|port| port.number == *number && port.kind == PortKind::Database)
         });
         // A package's upgrade may open a server that was installed closed.
-        let private = provided.filter(|_| service.setup.loopback_server.is_some());
+        let private = provided.filter(|_| service.setup.has_loopback_server);
         let server = service.server_port(node);
         let server = server.or(inherited).or(private);
         ports.extend(server.map(|port| Port::new(port, PortKind::Database, name)));

@@ -80,7 +80,11 @@ impl Composer {
         }
         if let Some(Restriction::HeldVersion(version)) = world.restriction(name, &node.name) {
             let held = world.machine(&node.name).holds(name);
-            if held.is_some_and(|held| held.command(name, Version::MARKER).is_some()) {
+            let is_marked = match held {
+                Some(held) => held.command(name, Version::MARKER).is_some(),
+                None => self.policies.contains_key(name),
+            };
+            if is_marked {
                 add_policy_files(world.mesh, version, files)?;
             }
             let renderer = self.renderer(world.mesh, service, version)?;
@@ -104,6 +108,44 @@ impl Composer {
             }
             None => self.declared(world, node, service, bound, grants, files),
         }
+    }
+
+    /// The version that [`Self::selected_version`] renders. `None` if the service stays as it is, or has unreadable sources.
+    pub(crate) fn version_on(
+        &self,
+        world: &World<'_>,
+        service: &Service,
+        node: &NodeName,
+    ) -> Option<Arc<Version>> {
+        match world.restriction(&service.name, node) {
+            Some(Restriction::HeldVersion(version)) => return Some(Arc::clone(version)),
+            Some(Restriction::Frozen) => return None,
+            None => {}
+        }
+        if let Some(goal) = self.goals(world).get(&service.name) {
+            return select(world, goal, service, node).map(|found| Arc::clone(found.version));
+        }
+        let declaration = (world.mesh, &world.deployments.images);
+        self.versions.get(declaration, service, None).ok()
+    }
+
+    /// The version of each service that `outline` renders.
+    pub(super) fn rendered_versions(
+        &self,
+        world: &World<'_>,
+        node: &NodeName,
+        outline: &Outline,
+    ) -> BTreeMap<ServiceName, Arc<Version>> {
+        let mut versions = BTreeMap::new();
+        for (name, placed) in &outline.services {
+            if matches!(placed, Placed::Declared { .. })
+                && let Some(service) = world.mesh.services.get(name)
+                && let Some(version) = self.version_on(world, service, node)
+            {
+                versions.insert(name.clone(), version);
+            }
+        }
+        versions
     }
 
     /// Renders `version` with the accounts that `node` has acknowledged. The result lacks

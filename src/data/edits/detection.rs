@@ -1,17 +1,17 @@
-//! Compares the declaration with the acknowledged releases.
+//! Compares the declaration with the acknowledged releases, or with the deployed entry of a service that has left.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
-use super::paths::{DeployedPaths, is_within, parse_path};
+use super::paths::{DeployedPaths, is_within};
 use crate::compose::rules::data::{destination, is_data_server, place_on};
 use crate::data::left_behind;
 use crate::data::tracking::{held_place, with_known_copies};
 use crate::mesh::persist::PersistentPath;
 use crate::mesh::{Mesh, Service};
-use crate::provision::Provision;
 use crate::state::data::{CopyState, DataRecords, Item, LiveCopy, Place};
-use crate::state::edits::{Database, Edit, EditRecord, Verdict};
+use crate::state::deployed::Deployed;
+use crate::state::edits::{Database, Edit, EditRecord};
 use crate::state::manifest::ServiceManifest;
 use crate::state::sent::Fleet;
 use crate::store::State;
@@ -45,16 +45,16 @@ impl Suspect {
     }
 }
 
-/// `recovers`: any machine may be lost.
 pub(crate) fn find(
     mesh: &Mesh,
     state: &State,
+    record: &Deployed,
     paths: &DeployedPaths,
-    recovers: bool,
 ) -> Vec<Suspect> {
     let detector = Detector {
         mesh,
         state,
+        record,
         paths,
         records: OnceCell::new(),
     };
@@ -63,76 +63,28 @@ pub(crate) fn find(
         if service.nodes.is_empty() {
             continue;
         }
-        match deployed_name(&state.fleet, service) {
+        let mut names = std::iter::once(&service.name).chain(service.renamed_from.iter().rev());
+        let absent = || names.find(|name| record.entry(name).is_some());
+        match deployed_name(&state.fleet, service).or_else(absent) {
             Some(holder) => {
                 suspects.extend(detector.dropped_paths(service, holder));
                 suspects.extend(detector.switched_databases(service, holder));
                 suspects.extend(detector.added_machines(service, holder));
                 suspects.extend(detector.relocated_broker(service));
             }
-            None => {
-                suspects.extend(detector.replacements(service));
-                if !recovers {
-                    suspects.extend(detector.dropped_while_revoked(service));
-                }
-            }
+            None => suspects.extend(detector.replacements(service)),
         }
     }
     let records = state.deployments.data.edits.iter();
-    for lost in records.filter_map(|record| detector.lost_wait(record, recovers)) {
+    for lost in records.filter_map(|record| detector.lost_wait(record)) {
         suspects.retain(|other| other.service != lost.service || other.edit != lost.edit);
         suspects.push(lost);
     }
     suspects
 }
 
-/// The services with data that machines have had since the declaration last assigned them.
-pub(crate) fn established(mesh: &Mesh, state: &State) -> BTreeSet<ServiceName> {
-    let known = &state.deployments.data.established;
-    let assigned = mesh.services.values().filter(|one| !one.nodes.is_empty());
-    let services = assigned.filter(|one| may_have_data(one));
-    let mut names: BTreeSet<_> = services.map(|service| service.name.clone()).collect();
-    names.retain(|name| known.contains(name) || instances(&state.fleet, name).next().is_some());
-    names
-}
-
 fn may_have_data(service: &Service) -> bool {
     !service.persist.is_empty() || declared_databases(service).next().is_some()
-}
-
-/// A record of each path that a revoked service still declares. Its list leaves the store with its release.
-pub(crate) fn revoked_paths(mesh: &Mesh, state: &State, paths: &DeployedPaths) -> Vec<EditRecord> {
-    let mut records = Vec::new();
-    for service in mesh.services.values().filter(|one| !one.persist.is_empty()) {
-        let providers = service.consumes.keys();
-        let mut accounts = providers.filter_map(|name| state.provisions.get(name, &service.name));
-        let mut known = match deployed_name(&state.fleet, service) {
-            Some(holder) if accounts.any(Provision::is_revoked) => paths.all_of(holder),
-            Some(_) => continue,
-            None => recorded_paths(state, service, |_| true),
-        };
-        known.retain(|old| is_persistent(service, old.path.as_str()));
-        records.extend(known.iter().map(|old| EditRecord {
-            service: service.name.clone(),
-            edit: path_edit(service, old),
-            verdict: Verdict::Harmless,
-        }));
-    }
-    records
-}
-
-fn recorded_paths(
-    state: &State,
-    service: &Service,
-    select: fn(&Verdict) -> bool,
-) -> Vec<PersistentPath> {
-    let records = state.deployments.data.edits.iter();
-    let own = records.filter(|record| record.service == service.name && select(&record.verdict));
-    let paths = own.filter_map(|record| match &record.edit {
-        Edit::Path { path, .. } => parse_path(path),
-        _ => None,
-    });
-    paths.collect()
 }
 
 fn path_edit(service: &Service, old: &PersistentPath) -> Edit {
@@ -193,6 +145,7 @@ fn items(paths: &[PersistentPath]) -> Vec<Item> {
 struct Detector<'a> {
     mesh: &'a Mesh,
     state: &'a State,
+    record: &'a Deployed,
     paths: &'a DeployedPaths,
     records: OnceCell<DataRecords>,
 }
@@ -204,14 +157,19 @@ impl Detector<'_> {
     }
 
     /// A lost machine has neither the data nor the former list or binding, so only `record` still tells the edit.
-    fn lost_wait(&self, record: &EditRecord, recovers: bool) -> Option<Suspect> {
+    fn lost_wait(&self, record: &EditRecord) -> Option<Suspect> {
         let (fleet, edit) = (&self.state.fleet, &record.edit);
         let service = self.mesh.services.get(&record.service)?;
         if !record.waits() || service.nodes.is_empty() || !is_declared(service, edit) {
             return None;
         }
         let (is_lost, target) = match edit {
-            Edit::Path { .. } => (recovers || self.has_lost_files(service), None),
+            Edit::Path { .. } => (self.has_lost_files(service), None),
+            Edit::Replacement { predecessor, .. } => {
+                let is_gone = instances(fleet, predecessor).next().is_none()
+                    && !self.mesh.services.contains_key(predecessor);
+                (is_gone && self.record.entry(predecessor).is_some(), None)
+            }
             Edit::Database { from, to } => {
                 let is_awaited = |copy: &LiveCopy| {
                     copy.destination.as_ref().is_some_and(|(place, finding)| {
@@ -252,7 +210,15 @@ impl Detector<'_> {
         let machines = self.paths.of(holder);
         let declared = machines.filter(|(node, _)| self.mesh.nodes.contains_key(*node));
         let places = declared.filter_map(|(node, paths)| {
-            let mut place = held_place(self.mesh, service, holder, node, self.state)?;
+            let mut place =
+                held_place(self.mesh, service, holder, node, self.state).or_else(|| {
+                    let is_absent = instances(&self.state.fleet, holder).next().is_none();
+                    let machine = self.state.fleet.get(node);
+                    let is_reached = machine.is_some_and(|machine| machine.sent.is_some());
+                    let mut place = place_on(self.mesh, service, node)?;
+                    place.former_name = (*holder != service.name).then(|| holder.clone());
+                    (is_absent && is_reached).then_some(place)
+                })?;
             place.server = None;
             Some((place, items(paths)))
         });
@@ -274,27 +240,19 @@ impl Detector<'_> {
         dropped.iter().map(suspect).collect()
     }
 
-    /// Compares with the records of [`revoked_paths`].
-    fn dropped_while_revoked(&self, service: &Service) -> Vec<Suspect> {
-        let mut dropped = recorded_paths(self.state, service, |one| *one == Verdict::Harmless);
-        dropped.retain(|old| !is_persistent(service, old.path.as_str()));
-        let data = self.state.deployments.data.services.get(&service.name);
-        let suspect = |old: &PersistentPath| {
-            let copies = data.iter().flat_map(|data| &data.copies);
-            let declared = copies.filter(|copy| service.nodes.contains(&copy.place.node));
-            let sources =
-                declared.map(|copy| (copy.place.clone(), vec![Item::Path(old.to_string())]));
-            Suspect::new(service, path_edit(service, old), sources.collect())
-        };
-        dropped.iter().map(suspect).collect()
-    }
-
     /// The databases that `holder` is bound to, or only those that it writes to.
     fn bound_databases(&self, holder: &ServiceName, only_written: bool) -> Vec<Database> {
         let mut databases = Vec::new();
         let bindings = instances(&self.state.fleet, holder).flat_map(|(_, held)| &held.bindings);
-        for (provider, bound) in bindings {
-            let wants = bound.wants.sql();
+        let mut options: Vec<_> = bindings.map(|(name, bound)| (name, &bound.wants)).collect();
+        if let Some(entry) = self.record.entry(holder)
+            && instances(&self.state.fleet, holder).next().is_none()
+        {
+            let consumed = entry.service.consumes.iter();
+            options.extend(consumed.map(|(name, consumption)| (name, &consumption.wants)));
+        }
+        for (provider, wants) in options {
+            let wants = wants.sql();
             let wants = wants.filter(|wants| wants.writes() || !only_written);
             let database = wants.map(|wants| Database {
                 provider: provider.clone(),
@@ -418,14 +376,13 @@ impl Detector<'_> {
 
     /// The removed services that the new `service` may be under another name.
     fn replacements(&self, service: &Service) -> Vec<Suspect> {
-        let established = &self.state.deployments.data.established;
-        if !may_have_data(service) || established.contains(&service.name) {
+        if !may_have_data(service) {
             return Vec::new();
         }
         let declared = &self.mesh.services;
         let machines = self.state.fleet.values();
         let deployed = machines.flat_map(|machine| machine.services().map(|(name, _)| name));
-        let mut removed: BTreeSet<_> = deployed.collect();
+        let mut removed: BTreeSet<_> = deployed.chain(self.record.instances.keys()).collect();
         removed.retain(|old| {
             let mut heirs = declared.values().flat_map(|other| &other.renamed_from);
             !declared.contains_key(*old) && heirs.all(|name| name != *old)

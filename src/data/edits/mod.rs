@@ -1,15 +1,15 @@
 //! The edits that would hide, split or drop data, and so wait for `--accept-data`. No I/O.
 //!
-//! [`find`] lists the suspect edits, a push inspects their data, and [`withhold`] takes those that wait out of the
-//! declaration. The rest of the push then works with the deployed values.
+//! [`find`] lists the suspect edits, and a push inspects their data. The service of an edit that waits keeps its
+//! deployed entry, or the push withholds the placement.
 
+mod deployed_values;
 mod detection;
 pub(crate) mod messages;
 mod paths;
 mod withholding;
 
-pub(crate) use self::detection::{Suspect, established, find, is_declared, revoked_paths};
-pub(crate) use self::paths::{DeployedPaths, is_within};
-pub(crate) use self::withholding::{
-    add_dropped_paths, with_deployed_providers, withhold, withhold_recorded,
-};
+pub(crate) use self::deployed_values::with_deployed_values;
+pub(crate) use self::detection::{Suspect, find, is_declared};
+pub(crate) use self::paths::{DeployedPaths, is_within, merged};
+pub(crate) use self::withholding::{add_dropped_paths, withhold_placement};

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::detection::instances;
 use crate::mesh::Mesh;
 use crate::mesh::persist::PersistentPath;
+use crate::state::deployed::Deployed;
 use crate::state::persist;
 use crate::store::{State, Store, StoreError};
 use crate::types::{Digest, NodeName, ReleasePath, ServiceName};
@@ -14,7 +16,7 @@ pub(crate) fn is_within(path: &str, persistent: &str) -> bool {
 }
 
 /// The shortest list that covers all of `paths`.
-pub(super) fn merged<'a>(paths: impl Iterator<Item = &'a PersistentPath>) -> Vec<PersistentPath> {
+pub(crate) fn merged<'a>(paths: impl Iterator<Item = &'a PersistentPath>) -> Vec<PersistentPath> {
     let mut merged: Vec<PersistentPath> = Vec::new();
     // A directory sorts before the paths inside it.
     for path in paths.collect::<BTreeSet<_>>() {
@@ -42,13 +44,18 @@ fn parse(list: &[u8]) -> Vec<PersistentPath> {
         .collect()
 }
 
-/// By service and machine. The paths of an unsettled send count too.
+/// By service and machine. The paths of an unsettled send count too, and so do those of a service that has left.
 #[derive(Debug, Default)]
 pub(crate) struct DeployedPaths(BTreeMap<ServiceName, BTreeMap<NodeName, Vec<PersistentPath>>>);
 
 impl DeployedPaths {
     /// Reads only the lists that differ from the declared ones.
-    pub fn load(mesh: &Mesh, state: &State, store: &mut dyn Store) -> Result<Self, StoreError> {
+    pub fn load(
+        mesh: &Mesh,
+        state: &State,
+        record: &Deployed,
+        store: &mut dyn Store,
+    ) -> Result<Self, StoreError> {
         let mut lists = BTreeMap::new();
         for service in mesh.services.values() {
             if !service.persist.is_empty() {
@@ -79,6 +86,16 @@ impl DeployedPaths {
                 let known = machines.entry(node.clone()).or_default();
                 *known = merged(known.iter().chain(&paths));
                 lists.insert(digest, paths);
+            }
+        }
+        for (name, slot) in &record.services {
+            let Some(service) = slot.deployed.as_ref().map(|entry| &entry.service) else {
+                continue;
+            };
+            if !service.persist.is_empty() && instances(&state.fleet, name).next().is_none() {
+                let nodes = service.nodes.iter();
+                let machines = nodes.map(|node| (node.clone(), service.persist.clone()));
+                deployed.0.entry(name.clone()).or_insert(machines.collect());
             }
         }
         Ok(deployed)

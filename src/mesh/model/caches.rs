@@ -1,9 +1,11 @@
 //! The entries of a service's `caches`.
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::ReleasePath;
 
 /// A pattern of files that the service can recreate, so that a push deletes them instead of setting them aside.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CachePattern {
     /// A shell pattern with `*`, `?` and `[…]`, without leading or trailing slashes.
     pub glob: ReleasePath,

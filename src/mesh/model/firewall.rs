@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
+use serde::{Deserialize, Serialize};
+
 use super::application::Process;
 use crate::mesh::{Mesh, Node, Service, Signals};
 use crate::types::{SignalMode, is_loopback};
@@ -15,7 +17,7 @@ pub(crate) const BROKER_CLUSTER_PORTS: [u16; 2] = [4369, 25672];
 /// A broker with TLS listens here too.
 const AMQP_PORT: u16 = 5672;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Firewall {
     pub is_enabled: bool,
     /// Further networks to admit, in CIDR notation.

@@ -1,4 +1,4 @@
-//! The types of a validated declaration.
+//! The types of a validated declaration. The deployed record stores them, so they may only gain optional fields.
 
 pub(crate) mod application;
 pub(crate) mod caches;
@@ -30,6 +30,8 @@ use std::sync::{Arc, LazyLock};
 
 use camino::{Utf8Path, Utf8PathBuf};
 
+use serde::{Deserialize, Serialize};
+
 use self::application::Application;
 use self::dependency_graph::Graph;
 use self::drain::Drain;
@@ -52,21 +54,26 @@ use crate::types::{
 };
 
 /// A mesh: all the machines of one declaration.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Mesh {
     /// The mesh name.
     pub name: MeshName,
     /// Additional recipients that can decrypt the stored secrets.
+    #[serde(skip)]
     pub recipients: Vec<Recipient>,
     /// Secrets supplied by the operator.
+    #[serde(skip)]
     pub secrets: BTreeMap<SecretName, SecretSource>,
     /// The machines.
+    #[serde(skip)]
     pub nodes: BTreeMap<NodeName, Node>,
     /// The services, including unassigned ones.
+    #[serde(skip)]
     pub services: BTreeMap<ServiceName, Service>,
     /// Settings for sharing provider load between sites. `None` if no site daemon is configured.
     pub signals: Option<Signals>,
     /// The `rollout` and `migrate` settings of the services.
+    #[serde(skip)]
     pub policies: DeployPolicies,
     /// The variables for templates.
     pub variables: Arc<Variables>,
@@ -78,10 +85,23 @@ pub struct Mesh {
     pub(crate) unnamed_environment: Option<UnnamedEnvironment>,
     /// By provider: the host that its consumers keep while a push refuses the declared one.
     pub(crate) kept_hosts: BTreeMap<ServiceName, String>,
+    #[serde(skip)]
+    pub(crate) recorded: Recorded,
+}
+
+/// The parts of a mesh that come from the deployed record, and that have no place in a declaration.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Recorded {
+    /// Whether all services come from the record. They then lack the files of their versions.
+    pub is_whole_mesh: bool,
+    /// The templates of custom providers and of the site daemon, which replace those in the checkout.
+    pub templates: BTreeMap<Utf8PathBuf, String>,
+    /// The services that were declared, but never deployed. Templates may name them.
+    pub undeployed: BTreeSet<ServiceName>,
 }
 
 /// An environment whose file does not state `mesh.name`, and so has that of the base declaration.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct UnnamedEnvironment {
     pub name: EnvironmentName,
     /// The providers with `admin` whose server is not on loopback, and is that of the base declaration.
@@ -98,10 +118,17 @@ pub struct Recipient {
 }
 
 /// The source of an operator-supplied secret. Paths are relative to the declaration.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SecretSource {
     /// A file encrypted with age to the operator's identity.
     AgeFile(Utf8PathBuf),
+    /// A copy of such a file, from the deployed record.
+    AgeCopy {
+        /// The path of the original, for messages.
+        path: Utf8PathBuf,
+        /// The encrypted content.
+        bytes: Vec<u8>,
+    },
     /// The output of a command, with one trailing newline removed.
     Command(Command),
     /// An environment variable.
@@ -112,7 +139,37 @@ pub enum SecretSource {
     Stored,
 }
 
+impl SecretSource {
+    /// Whether the value comes from the operator's checkout or computer, and so may differ between operators.
+    pub(crate) fn is_local(&self) -> bool {
+        matches!(
+            self,
+            Self::AgeFile(_) | Self::Command(_) | Self::Environment(_)
+        )
+    }
+}
+
 impl Mesh {
+    /// The mesh without the parts that have entries of their own in the deployed record.
+    pub(crate) fn settings(&self) -> Self {
+        Self {
+            name: self.name.clone(),
+            recipients: Vec::new(),
+            secrets: BTreeMap::new(),
+            nodes: BTreeMap::new(),
+            services: BTreeMap::new(),
+            signals: self.signals.clone(),
+            policies: DeployPolicies::new(),
+            variables: Arc::clone(&self.variables),
+            trims_blocks: self.trims_blocks,
+            manages_sites: self.manages_sites,
+            encryption: self.encryption,
+            unnamed_environment: self.unnamed_environment.clone(),
+            kept_hosts: self.kept_hosts.clone(),
+            recorded: Recorded::default(),
+        }
+    }
+
     /// The application of a service. Empty if the service is not declared.
     pub(crate) fn application(&self, name: &ServiceName) -> &Application {
         static EMPTY: LazyLock<Application> = LazyLock::new(Application::default);
@@ -246,7 +303,7 @@ impl Mesh {
 }
 
 /// A file of a service.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct FileDeclaration {
     /// The destination.
     pub path: FilePath,
@@ -259,7 +316,7 @@ pub struct FileDeclaration {
 }
 
 /// The destination of a file.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum FilePath {
     /// Relative to the service's directory in the release.
     Release(ReleasePath),
@@ -277,7 +334,7 @@ impl FilePath {
 }
 
 /// The source of a file's content. Paths are relative to the declaration.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FileContent {
     /// A Jinja2 template.
     Template(Utf8PathBuf),
@@ -288,7 +345,7 @@ pub enum FileContent {
 }
 
 /// Permission bits, at most 0o7777, or the mark of a link, a directory or an absent file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FileMode(u16);
 
 impl FileMode {
@@ -341,7 +398,7 @@ impl std::fmt::Display for FileMode {
 }
 
 /// `user` or `user:group`. Restricted to POSIX portable names to prevent injection into the receive script's lists.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Owner(String);
 
 impl Owner {
@@ -368,7 +425,7 @@ impl Owner {
 }
 
 /// Settings for sharing provider load between sites and for running each machine's site daemon.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Signals {
     /// If `None`, the mode is omitted from rendered output and sites use gossip.
     pub mode: Option<SignalMode>,
@@ -432,7 +489,7 @@ impl Signals {
 pub const MAX_SEEDS: usize = 1024;
 
 /// The location of a site.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Location {
     /// The region.
     pub region: Option<Region>,
@@ -455,7 +512,7 @@ impl Location {
 }
 
 /// Settings for rendering Kubernetes resources.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resources {
     /// The API group, version and field names.
     pub generation: ApiGeneration,
@@ -473,7 +530,7 @@ impl Default for Resources {
 }
 
 /// Defines how all sites interpret a provider's metrics.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ServiceSignals {
     /// The scoring strategy in gossip mode.
     pub score: Strategy,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use camino::Utf8PathBuf;
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::Location;
 use super::firewall::Firewall;
@@ -13,7 +13,7 @@ use super::runtime::RuntimeMirrors;
 use crate::types::{AbsolutePath, Digest, GatewayEndpoint, NodeName, SecretName, Tag};
 
 /// A machine.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Node {
     /// The machine name.
     pub name: NodeName,
@@ -56,7 +56,7 @@ pub struct Node {
 }
 
 /// The PEM files of an externally issued site identity, on the machine.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteFiles {
     /// The certificate.
     pub certificate: AbsolutePath,
@@ -100,21 +100,21 @@ impl Node {
 }
 
 /// A privilege escalation method.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Become {
     /// `sudo -n`.
     Sudo,
 }
 
 /// The source of a machine's sudo password.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum BecomePassword {
     Prompt,
     Secret(SecretName),
 }
 
 /// The method used to deliver releases to a machine.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CourierKind {
     /// The built-in SSH client.
@@ -129,7 +129,7 @@ pub enum CourierKind {
 }
 
 /// A suspension of deliveries to a machine.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {
     /// The reason shown to operators.
     pub reason: String,

@@ -4,10 +4,12 @@ use std::fmt;
 
 use camino::Utf8Path;
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::ReleasePath;
 
 /// A path that outlives the versions of its service.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct PersistentPath {
     /// Relative to the service's directory, without a trailing slash.
     pub path: ReleasePath,

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::{Command, ServiceName};
 
 /// The policies of the services that declare `rollout` or `migrate`.
 pub type DeployPolicies = BTreeMap<ServiceName, DeployPolicy>;
 
 /// A service's `rollout` and `migrate` settings.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeployPolicy {
     /// The wave sizes. The last one repeats. Empty without `rollout`.
     pub waves: Vec<WaveSize>,
@@ -34,7 +36,7 @@ impl Default for DeployPolicy {
 }
 
 /// The size of one wave.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WaveSize {
     /// A number of machines.
     Machines(NonZeroUsize),

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::{LabelName, PeerHost, RouteName, SecretName};
 
 /// The optional settings in a service's `signals`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProviderOptions {
     /// PEM certificates that replace the system's CAs for an `https` URL.
     pub ca: Option<String>,
@@ -22,7 +24,7 @@ pub struct ProviderOptions {
 }
 
 /// HTTP authentication for a metrics endpoint.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ScrapeAuth {
     /// A bearer token.
     Bearer {

@@ -18,7 +18,7 @@ impl Service {
         if let Some(conflict) = conflicts.into_iter().flatten().next() {
             return Some(format!("cannot be combined with {conflict}"));
         }
-        self.setup.server_units.is_empty().then(|| {
+        self.server_units().is_empty().then(|| {
             "requires a server from `packages`, without `apply`, `run`, `image` or `via`".to_owned()
         })
     }

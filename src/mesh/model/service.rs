@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::application::{Application, ProcessName, unit_prefix};
 use super::caches::CachePattern;
@@ -24,7 +24,7 @@ pub(crate) fn is_network_service(name: &ServiceName) -> bool {
 }
 
 /// Files and commands deployed to machines. A service can be a provider, a consumer, or both.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Service {
     /// The service name.
     pub name: ServiceName,
@@ -83,6 +83,7 @@ pub struct Service {
     /// Set for the service that `web` generates for the balancers.
     pub(crate) route: Option<Route>,
     /// `None` also for a stored version, whose image is never built again.
+    #[serde(skip)]
     pub(crate) image_source: Option<ImageSource>,
     /// Whether `image` has neither `port` nor `network`. In the image, this would change the version.
     pub(crate) has_unstated_network: bool,
@@ -93,7 +94,7 @@ pub struct Service {
 }
 
 /// The settings of a provider.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Provides {
     /// The kind and its settings.
     pub provider: Provider,
@@ -161,6 +162,15 @@ impl Service {
     /// The endpoint for consumers, if this is a provider with an explicit `host`.
     pub fn declared_endpoint(&self) -> Option<Endpoint> {
         self.provides.as_ref()?.declared_endpoint()
+    }
+
+    /// The possible unit names of the provider's server, if `packages` installs it and the service leaves it to that unit.
+    pub(crate) fn server_units(&self) -> &'static [&'static str] {
+        if self.setup.has_server_unit {
+            self.traits().units
+        } else {
+            &[]
+        }
     }
 
     /// The commands of `setup`, `build` and `run`, each with its key.
@@ -277,7 +287,7 @@ impl Provides {
 }
 
 /// A service's dependency on a provider.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Consumption {
     /// Whether the service is kept from starting until its grant is acknowledged.
     pub wait: bool,
@@ -286,7 +296,7 @@ pub struct Consumption {
 }
 
 /// The order of stopping and starting when a service without consumers moves to another machine.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, JsonSchema, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Move {
     /// Remove the service from the old machine, then start it on the new one.
@@ -297,7 +307,7 @@ pub enum Move {
 }
 
 /// The timeout of each step of a service, in whole seconds from one second to one hour.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
     /// `test`; default 30 s.
     pub test: Duration,

@@ -1,10 +1,12 @@
 //! The keys that prepare a machine for a service: `packages`, `setup` and `listen`. They are not part of a version.
 
-use crate::kinds::{Provider, RedisInstance, Script, Traits};
+use serde::{Deserialize, Serialize};
+
+use crate::kinds::{Provider, RedisInstance, Script};
 use crate::mesh::{FilePath, Service};
 use crate::types::Command;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Setup {
     /// Sorted. The names need no shell quoting.
     pub packages: Vec<String>,
@@ -12,12 +14,12 @@ pub(crate) struct Setup {
     /// For the packages and commands together. `None` for the default.
     pub timeout_seconds: Option<u64>,
     pub listener: Option<Listener>,
-    /// The possible unit names of the provider's server, if `packages` installs it and the service leaves it to that unit.
-    pub server_units: &'static [&'static str],
+    /// Whether `packages` installs the provider's server, and the service leaves it to that package's unit.
+    pub has_server_unit: bool,
     /// Whether only a delivered configuration file, and not `listen`, keeps grid from opening the server.
     pub is_left_closed: bool,
-    /// The provider's database server, if `packages` installs it and its `host` is a loopback address.
-    pub loopback_server: Option<Traits>,
+    /// Whether `packages` installs the provider's database server, and its `host` is a loopback address.
+    pub has_loopback_server: bool,
     /// Whether `packages` has the provider's server.
     pub installs_server: bool,
     /// Whether the service also leaves that server's configuration to grid, which then closes its default login.
@@ -38,7 +40,7 @@ impl Service {
     pub(crate) fn redis_instance_port(&self) -> Option<u16> {
         let provides = self.provides.as_ref()?;
         let is_local = self.setup.listener.is_some()
-            || self.setup.loopback_server.is_some()
+            || self.setup.has_loopback_server
             || (provides.host.is_none() && provides.provider.kind().admin_secret().is_none());
         let mut paths = self.files.iter().map(|file| &file.path);
         let is_configured = provides.tls
@@ -93,14 +95,15 @@ impl Setup {
     pub fn sets_admin_password(&self) -> bool {
         self.listener
             .as_ref()
-            .is_some_and(|listener| listener.server.needs_admin_password)
+            .is_some_and(|listener| listener.needs_admin_password)
     }
 }
 
 /// A database server that grid opens to its consumers.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Listener {
-    pub server: Traits,
+    pub needs_admin_password: bool,
+    pub admits_by_address: bool,
     /// In CIDR notation. If empty, the addresses of the consumers' machines are admitted.
     pub networks: Vec<String>,
 }

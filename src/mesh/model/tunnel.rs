@@ -2,6 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
+use serde::{Deserialize, Serialize};
+
 use crate::mesh::Node;
 
 /// The generated service that has a machine's end of the tunnels.
@@ -9,7 +11,7 @@ pub(crate) const TUNNEL_SERVICE: &str = "grid-tunnel";
 /// The generated secret from which all keys derive. It is not declared, so no template can read it.
 pub(crate) const TUNNEL_SECRET: &str = "grid-tunnel";
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Encryption {
     #[default]
     Unset,

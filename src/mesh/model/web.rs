@@ -43,7 +43,7 @@ pub(crate) struct Pages {
 }
 
 /// The settings of the generated service that runs on the balancers.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Route {
     pub service: ServiceName,
     /// Whether `web.process` is unset.
@@ -67,7 +67,7 @@ pub(crate) struct Route {
 }
 
 /// The place of a service within the domains of another.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Under {
     pub parent: Box<Route>,
     /// Without a final slash, or characters that need quoting.
@@ -138,7 +138,7 @@ impl Route {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Tls {
     /// Neither value has a quote.
     Acme {

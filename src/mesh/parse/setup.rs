@@ -85,7 +85,8 @@ pub(crate) fn listener(
     let networks =
         networks.filter_map(|parsed| parsed.map_err(|problem| problems.push(problem)).ok());
     Some(Listener {
-        server,
+        needs_admin_password: server.needs_admin_password,
+        admits_by_address: server.admits_by_address,
         networks: networks.collect(),
     })
 }
@@ -106,10 +107,9 @@ pub(crate) fn describe_server(draft: &mut Draft<'_>, has_listen: bool) {
     let is_direct = provides.is_some_and(|provides| provides.runs.via.is_none())
         && has_packaged_server(draft)
         && draft.service.application.run.is_empty();
-    let units = draft.service.traits().units;
     draft.service.setup = Setup {
-        server_units: if is_direct { units } else { &[] },
-        loopback_server: loopback_server(draft),
+        has_server_unit: is_direct,
+        has_loopback_server: has_loopback_server(draft),
         is_left_closed: !has_listen && is_left_closed(draft),
         installs_server: installs_server(draft),
         secures_server: is_direct && listens_by_default(draft),
@@ -121,9 +121,10 @@ fn is_left_closed(draft: &Draft<'_>) -> bool {
     local_server(draft).is_some() && has_packaged_server(draft) && !listens_by_default(draft)
 }
 
-fn loopback_server(draft: &Draft<'_>) -> Option<Traits> {
-    let host = draft.service.provides.as_ref()?.host.as_deref()?;
-    local_server(draft).filter(|_| is_loopback(host) && installs_server(draft))
+fn has_loopback_server(draft: &Draft<'_>) -> bool {
+    let provides = draft.service.provides.as_ref();
+    let host = provides.and_then(|provides| provides.host.as_deref());
+    host.is_some_and(is_loopback) && local_server(draft).is_some() && installs_server(draft)
 }
 
 /// Gives each Redis server that grid opens a generated admin password, unless it has one. grid sets no other server's.

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use camino::{Utf8Path, Utf8PathBuf};
 
+use serde::{Deserialize, Serialize};
+
 use super::exclude::{Exclusions, Matcher};
 
 const EDITOR_DIRECTORIES: [&str; 8] = [
@@ -18,7 +20,7 @@ const EDITOR_DIRECTORIES: [&str; 8] = [
 ];
 
 /// A directory source with `gitignore = true`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GitignoreSource {
     /// Relative to the declaration.
     pub path: String,

@@ -81,7 +81,7 @@ impl Backup<'_> {
         let (provider, control) = (&service.name, self.access.control(service));
         let inventory = Inventory::load(self.store, state, &control)?;
         self.store.idle();
-        let is_installed = !service.setup.server_units.is_empty();
+        let is_installed = !service.server_units().is_empty();
         let accepted = state.deployments.data.omitted_databases.get(provider);
         for database in control.unmarked_databases(&inventory, place)? {
             let statement = format!(

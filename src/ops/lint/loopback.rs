@@ -8,7 +8,7 @@ use crate::types::{Finding, FindingKind, is_loopback};
 pub(crate) fn servers_left_open(loaded: &Loaded, fleet: &Fleet) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for (name, service) in &loaded.mesh.services {
-        if service.setup.loopback_server.is_none() {
+        if !service.setup.has_loopback_server {
             continue;
         }
         for node in &service.nodes {

@@ -137,7 +137,7 @@ impl Shop {
         };
         self.run(Targets::Behind, deploy, |mesh, store, sources| {
             let app = &mesh.services["app"];
-            roll_back(mesh, &[app], None, store, sources, None, false).unwrap();
+            roll_back(mesh, &[app], None, store, sources, None).unwrap();
         })
     }
 

@@ -3,13 +3,14 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use super::refusal::{refuse_superseded, refuse_widened_account};
+use super::refusal::{checkout_refusals, refuse_superseded, refuse_widened_account};
 use super::take_over_preview::TakeOverPreview;
 use super::{
     Declaration, DryRunStore, Frontend, Notice, Observer, Preparation, Presentation, PushRequest,
     preview, refuse_renamed,
 };
 use crate::compose::sources::Sources;
+use crate::compose::with_recorded;
 use crate::delivery::{Dispatch, Gate};
 use crate::ops::accounts::reused;
 use crate::ops::store::{Reading, superseded_by};
@@ -44,7 +45,7 @@ impl<'a> DryRun<'a> {
         refuse_renamed(mesh, &state.fleet)?;
         if let Some(store) = real.as_mut().filter(|_| !request.allows_older) {
             let superseded = superseded_by(directory, loaded, git, store)?;
-            refuse_superseded(superseded.filter(|found| !request.tolerates(found)))?;
+            refuse_superseded(superseded.filter(|found| !request.tolerates(found, state)))?;
         }
         let scope = &request.deploy.scope;
         if let Some(store) = real.as_mut().filter(|_| scope.restarted().is_none()) {
@@ -54,13 +55,19 @@ impl<'a> DryRun<'a> {
         if request.names_all() {
             sources.bypass_digest_cache();
         }
-        sources.preload(loaded, &state.fleet);
-        let unfetched = scope
-            .is_everything()
-            .then(|| Unfetched::find(directory, loaded, &sources));
-        let refusals = match unfetched.as_ref().zip(real.as_mut()) {
-            Some((unfetched, store)) => unfetched.refusals(store, state, request.options.today)?,
-            None => Vec::new(),
+        let mut unfetched = None;
+        if scope.is_everything() {
+            sources.preload(loaded, &state.fleet);
+            unfetched = Some(Unfetched::find(directory, loaded, &sources));
+        }
+        let refusals = match (&unfetched, real.as_mut()) {
+            (Some(unfetched), Some(store)) => {
+                unfetched.refusals(store, state, request.options.today)?
+            }
+            (None, Some(store)) => {
+                checkout_refusals((directory, loaded), &sources, (state, store), request)?
+            }
+            (_, None) => Vec::new(),
         };
         let sources: Arc<dyn Sources> = sources;
         let mut findings = super::locked::warnings(
@@ -80,7 +87,7 @@ impl<'a> DryRun<'a> {
         }
         Ok(Self {
             options: request.resolve_options(mesh, &state.fleet, frontend.sender(git))?,
-            deploy: request.deploy_options(refusals),
+            deploy: request.deploy_options(loaded, refusals),
             has_small_store: real.as_ref().is_some_and(MeshStore::has_small_quota),
             store: DryRunStore::new(state.clone(), real.map(Box::new)),
             reading,
@@ -120,7 +127,8 @@ impl<'a> DryRun<'a> {
     ) -> Result<PushResult, F::Error> {
         let (reading, request) = (&self.reading, self.request);
         let mesh = &reading.loaded.mesh;
-        prepare(mesh, &mut self.store, &self.sources)?;
+        let recorded = with_recorded(mesh, Arc::clone(&self.sources));
+        prepare(mesh, &mut self.store, &recorded)?;
         let mut inspectors = request.options.take_over.then(|| {
             let settings = request.courier_settings(&reading.folder, Gate::default());
             frontend.couriers(settings, &reading.loaded)
@@ -156,7 +164,8 @@ impl<'a> DryRun<'a> {
                 keeps_image_names: true,
                 ..self.deploy.clone()
             };
-            let result = preview(mesh, &self.options, deploy, ports, hooks)?;
+            let checkout = reading.loaded.declared();
+            let result = preview(checkout, &self.options, deploy, ports, hooks)?;
             for loss in take_over.iter().flat_map(|found| found.losses(mesh)) {
                 (observer.note)(loss);
             }

@@ -24,8 +24,7 @@ pub(crate) fn prepare_fallback<F: Frontend>(
         let sources: Arc<dyn Sources> =
             frontend.sources(&writing.folder, &writing.loaded, &writing.sealed_for);
         let before = last_delivery(store, name, result.report.push)?;
-        let is_small = store.has_small_quota();
-        let outcome = roll_back(mesh, &[service], before, store, &sources, None, is_small);
+        let outcome = roll_back(mesh, &[service], before, store, &sources, None);
         let deployments = store.load()?.deployments.services;
         let text = match outcome {
             Err((_, error)) => format!("cannot roll back {name}: {error}"),

@@ -47,6 +47,9 @@ pub(crate) trait Frontend {
     /// Asks, until `gate` closes, whether the writers of a service are stopped.
     fn stop_prompt(&self, gate: Gate) -> Box<dyn Fn(&ServiceName) -> bool>;
 
+    /// Asks a question that `--yes` does not answer. Without a terminal, the answer is no.
+    fn question_prompt(&self, gate: Gate) -> Box<dyn Fn(&str) -> bool>;
+
     fn couriers(&self, settings: CourierSettings, loaded: &Loaded) -> Couriers;
 
     fn sources(

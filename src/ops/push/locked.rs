@@ -9,10 +9,11 @@ use super::journal::PushLog;
 use super::journaling_store::JournalingStore;
 use super::large_change::store_large_change;
 use super::new_hosts::NewHosts;
-use super::refusal::{refuse_superseded, refuse_widened_account};
+use super::refusal::{checkout_refusals, refuse_superseded, refuse_widened_account};
 use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, refuse_renamed};
 use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
+use crate::compose::with_recorded;
 use crate::delivery::StepKind;
 use crate::mesh::{Loaded, Mesh};
 use crate::ops::accounts::reused::{self, ReusedAccount};
@@ -62,8 +63,8 @@ pub(crate) fn run_push<F: Frontend>(
     if request.names_all() {
         files.bypass_digest_cache();
     }
-    let new_hosts = NewHosts::find(&loaded.mesh, &options, &couriers);
-    let delivers_versions = request.deploy.scope.is_everything();
+    let new_hosts = NewHosts::find(loaded, &options, &couriers);
+    let delivers_versions = !request.deploy.works_from_record();
     let (store, state) = (&mut writing.store, &writing.state);
     let mut rejected_hosts = RejectedHosts::default();
     if delivers_versions {
@@ -73,7 +74,7 @@ pub(crate) fn run_push<F: Frontend>(
     let unfetched = delivers_versions.then(|| Unfetched::find(directory, loaded, &files));
     let refusals = match &unfetched {
         Some(unfetched) => unfetched.refusals(store, state, options.today)?,
-        None => Vec::new(),
+        None => checkout_refusals((directory, loaded), &files, (state, store), request)?,
     };
     let sources: Arc<dyn Sources> = files.clone();
     for warning in warnings(
@@ -87,18 +88,19 @@ pub(crate) fn run_push<F: Frontend>(
         frontend.notify(Notice::Finding(warning));
     }
     drop(unfetched);
-    prepare(&loaded.mesh, &mut writing.store, &sources)?;
+    let recorded = with_recorded(&loaded.mesh, Arc::clone(&sources));
+    prepare(&loaded.mesh, &mut writing.store, &recorded)?;
     if let Some(new_hosts) = new_hosts {
         new_hosts.ask(request, &mut writing.store, &sources, &couriers);
     }
-    if delivers_versions {
+    if request.records_checkout() {
         record_checkout(&mut writing)?;
     }
 
     let (mesh, mut log) = (&writing.loaded.mesh, PushLog::default());
     let has_small_store = writing.store.has_small_quota();
     let marked = |entry| Entry {
-        keeps_versions: !delivers_versions,
+        keeps_versions: !request.records_checkout(),
         ..entry
     };
     let start_entry = marked(frontend.entry(&writing, None));
@@ -108,6 +110,7 @@ pub(crate) fn run_push<F: Frontend>(
         is_dry_run: false,
     };
     let stop_prompt = frontend.stop_prompt(gate.clone());
+    let question_prompt = frontend.question_prompt(gate.clone());
     let shows_findings_inline = frontend.shows_findings_inline();
     let pushed = frontend.present(presentation, |observer| {
         let ports = Ports {
@@ -128,14 +131,15 @@ pub(crate) fn run_push<F: Frontend>(
             note: Some(observer.note),
             remark: Some(observer.remark),
             confirm_stopped: Some(&*stop_prompt),
+            ask: Some(&*question_prompt),
             progress: Some(observer.progress),
             shows_findings_inline,
             rejected_hosts,
             has_small_store,
             ..Hooks::default()
         };
-        let deploy = request.deploy_options(refusals);
-        let result = push_with_hooks(mesh, &options, deploy, ports, hooks)?;
+        let deploy = request.deploy_options(&writing.loaded, refusals);
+        let result = push_with_hooks(writing.loaded.declared(), &options, deploy, ports, hooks)?;
         if mesh.signals.is_some()
             && let Some(note) = swim_keys::note(mesh, &writing.store.load()?)
         {
@@ -177,7 +181,7 @@ fn check_declaration<F: Frontend>(
     refuse_superseded(
         writing
             .superseded
-            .take_if(|found| !request.tolerates(found)),
+            .take_if(|found| !request.tolerates(found, &writing.state)),
     )?;
     if writing.superseded.is_some() {
         // This push keeps the recipients, but the next one from the same declaration will not.

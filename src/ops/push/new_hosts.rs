@@ -8,7 +8,7 @@ use super::{DryRunStore, PushRequest};
 use crate::compose::sources::Sources;
 use crate::data::decision::Assumption;
 use crate::delivery::{Couriers, Gate};
-use crate::mesh::Mesh;
+use crate::mesh::Loaded;
 use crate::ops::exec::targets;
 use crate::push::plan::Plan;
 use crate::push::{DryRunDispatch, Hooks, Named, Ports, PushOptions, Remote, push_with_hooks};
@@ -17,22 +17,23 @@ use crate::types::NodeName;
 
 /// The machines whose host keys a push may ask about in advance.
 pub(super) struct NewHosts<'a> {
-    mesh: &'a Mesh,
+    loaded: &'a Loaded,
     options: &'a PushOptions,
     nodes: BTreeSet<NodeName>,
 }
 
 impl<'a> NewHosts<'a> {
     /// Reads only local files. `None` unless there may be several questions.
-    pub fn find(mesh: &'a Mesh, options: &'a PushOptions, couriers: &Couriers) -> Option<Self> {
+    pub fn find(loaded: &'a Loaded, options: &'a PushOptions, couriers: &Couriers) -> Option<Self> {
         if !couriers.has_host_key_prompt() {
             return None;
         }
+        let mesh = &loaded.mesh;
         let mut active = targets(mesh, &mesh.nodes.keys().cloned().collect());
         active.retain(|target| target.node.hold_in_force(options.today).is_none());
         let nodes = couriers.unlisted_hosts(&active);
         (nodes.len() > 1).then_some(Self {
-            mesh,
+            loaded,
             options,
             nodes,
         })
@@ -57,7 +58,7 @@ impl<'a> NewHosts<'a> {
             };
             needed.extend(machines_of(plan));
         }
-        couriers.ask_about_host_keys(targets(self.mesh, &(&self.nodes & &needed)));
+        couriers.ask_about_host_keys(targets(&self.loaded.mesh, &(&self.nodes & &needed)));
     }
 
     fn plan(
@@ -81,9 +82,9 @@ impl<'a> NewHosts<'a> {
             ..Hooks::default()
         };
         push_with_hooks(
-            self.mesh,
+            &self.loaded.mesh,
             self.options,
-            request.deploy_options(Vec::new()),
+            request.deploy_options(self.loaded, Vec::new()),
             ports,
             hooks,
         )

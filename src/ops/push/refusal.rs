@@ -1,10 +1,17 @@
 //! The declarations that must not be pushed.
 
-use crate::mesh::Mesh;
+use camino::Utf8Path;
+
+use super::PushRequest;
+use crate::mesh::{Loaded, Mesh};
+use crate::ops::sources::FsSources;
+use crate::ops::store::uncommitted::stopped_refusals;
 use crate::ops::text::list;
-use crate::push::Superseded;
+use crate::ops::unfetched::Unfetched;
+use crate::push::{Scope, Superseded, refusals};
 use crate::state::sent::{Fleet, Machine};
-use crate::types::{Finding, MeshName, NodeName};
+use crate::store::{State, Store, StoreError};
+use crate::types::{Finding, FindingKind, MeshName, NodeName};
 
 #[derive(Debug)]
 pub(crate) enum Refusal {
@@ -32,6 +39,35 @@ pub(super) fn refuse_widened_account(error: Option<Finding>) -> Result<(), Refus
 
 pub(super) fn refuse_superseded(superseded: Option<Superseded>) -> Result<(), Refusal> {
     superseded.map_or(Ok(()), |found| Err(Refusal::Superseded(Box::new(found))))
+}
+
+/// The refusals of the few things that a push takes from the checkout although it works from the deployed record.
+pub(super) fn checkout_refusals(
+    (directory, loaded): (&Utf8Path, &Loaded),
+    sources: &FsSources,
+    (state, store): (&State, &mut dyn Store),
+    request: &PushRequest,
+) -> Result<Vec<refusals::Refusal>, StoreError> {
+    if request.deploy.scope == Scope::keep_versions() {
+        return Ok(stopped_refusals(directory, loaded));
+    } else if !request.deploy.recovers {
+        return Ok(Vec::new());
+    }
+    // A recovery applies these only for a service whose deployed version is lost.
+    let mut checkout = loaded.clone();
+    checkout.use_declared();
+    let Some(missing) = checkout.missing_sources.first() else {
+        let unfetched = Unfetched::find(directory, &checkout, sources);
+        return unfetched.refusals(store, state, request.options.today);
+    };
+    let refusals = checkout.mesh.services.keys().map(|name| refusals::Refusal {
+        service: name.clone(),
+        effect: refusals::Effect::Freezes,
+        kind: FindingKind::Declaration,
+        message: format!("{name} cannot get the version of this checkout: {missing}"),
+        remedy: "repeat the recovery from a checkout that has all sources".to_owned(),
+    });
+    Ok(refusals.collect())
 }
 
 /// If the mesh was renamed: its previous name and the machines that still have services under that name.

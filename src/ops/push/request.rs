@@ -7,10 +7,11 @@ use camino::Utf8Path;
 use jiff::civil::Date;
 
 use crate::delivery::{CourierSettings, Gate};
-use crate::mesh::{Mesh, SelectError, Selector, select};
+use crate::mesh::{Loaded, Mesh, SelectError, Selector, select};
 use crate::push::refusals::Refusal;
-use crate::push::{DeployOptions, Named, PushOptions, Superseded};
+use crate::push::{DeployOptions, Named, PushOptions, Record, Superseded};
 use crate::state::sent::Fleet;
+use crate::store::State;
 use crate::types::{NodeName, ServiceName};
 
 pub(crate) const DEFAULT_PARALLEL: u16 = 16;
@@ -125,16 +126,27 @@ impl PushRequest {
         matches!(self.targets, Targets::All)
     }
 
-    /// Whether the push goes on although `superseded` applies. A restart takes nothing from the checkout.
-    pub(super) fn tolerates(&self, superseded: &Superseded) -> bool {
-        let is_restart = self.deploy.scope.restarted().is_some();
-        self.allows_older || (is_restart && !matches!(superseded, Superseded::Version { .. }))
+    /// Whether the push goes on although `superseded` applies. A restart takes nothing from the checkout, and the other
+    /// emergencies take nothing outdated once the store has the deployed mesh.
+    pub(super) fn tolerates(&self, superseded: &Superseded, state: &State) -> bool {
+        let (deploy, record) = (&self.deploy, Record::load(state));
+        let is_recorded = record.is_ok_and(|record| record.deployed.settings.deployed.is_some());
+        let needs_no_checkout = deploy.scope.restarted().is_some()
+            || (deploy.works_from_record() && !deploy.takes_network() && is_recorded);
+        self.allows_older
+            || (needs_no_checkout && !matches!(superseded, Superseded::Version { .. }))
+    }
+
+    /// Whether the push makes its checkout the one with which later ones are compared.
+    pub(super) fn records_checkout(&self) -> bool {
+        self.deploy.scope.is_everything() || self.deploy.takes_network()
     }
 
     /// The options for a push that starts now.
-    pub(super) fn deploy_options(&self, refusals: Vec<Refusal>) -> DeployOptions {
+    pub(super) fn deploy_options(&self, loaded: &Loaded, refusals: Vec<Refusal>) -> DeployOptions {
         DeployOptions {
             refusals,
+            checkout: loaded.checkout_state,
             keeps_image_names: self.deploy.keeps_image_names || !self.deploy.scope.is_everything(),
             allows_older_images: self.allows_older,
             keeps_all_versions: true,

@@ -10,7 +10,6 @@ use camino::Utf8Path;
 use super::RestoredArchive;
 use super::recovery::{Recovery, RecoveryReport};
 use crate::compose::rules::data::missing;
-use crate::data::edits::withhold_recorded;
 use crate::delivery::Gate;
 use crate::mesh::{Loaded, Mesh, Recipient, Service};
 use crate::ops::backup::directory::BackupDirectory;
@@ -145,11 +144,6 @@ fn restore_data<F: RecoveryFrontend>(
 ) -> Result<RecoveryReport, F::Error> {
     let gate = frontend.gate()?.while_allowed(writing.store.watch_lock()?);
     let state = writing.store.load()?;
-    withhold_recorded(
-        &mut writing.loaded.mesh,
-        &state.fleet,
-        &state.deployments.data.edits,
-    );
     let declaration = (writing.folder.as_path(), &writing.loaded);
     let access = frontend.data_access(declaration, &writing.sealed_for, &state, gate);
     let report = recovery.restore(&access, &mut writing.store);

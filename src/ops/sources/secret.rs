@@ -94,14 +94,18 @@ impl FsSources {
         Some((format!("{path} is not encrypted with age"), remedy))
     }
 
-    pub(super) fn read_secret(&self, name: &SecretName) -> Result<Secret, SourceError> {
+    pub(super) fn read_secret(
+        &self,
+        name: &SecretName,
+        source: Option<&SecretSource>,
+    ) -> Result<Secret, SourceError> {
         let failed = |why: String, remedy: String| SourceError {
             what: format!("secret {name}"),
             why,
             remedy: Some(remedy),
         };
         let table = format!("[secrets.{name}]");
-        let Some(source) = self.secrets.get(name) else {
+        let Some(source) = source else {
             let why = "not declared".to_owned();
             return Err(failed(why, format!("declare {table}")));
         };
@@ -121,11 +125,14 @@ impl FsSources {
                     "run `grid secret list` to test your access to the store".to_owned(),
                 )),
             },
-            SecretSource::AgeFile(path) => {
+            SecretSource::AgeFile(path) | SecretSource::AgeCopy { path, .. } => {
                 let error = |why: String| failed(why, format!("fix {path}, or `file` of {table}"));
-                let bytes = self
-                    .read_at_most(path, MAX_AGE_FILE_BYTES)
-                    .map_err(|e| error(e.to_string()))?;
+                let bytes = match source {
+                    SecretSource::AgeCopy { bytes, .. } => bytes.clone().into(),
+                    _ => self
+                        .read_at_most(path, MAX_AGE_FILE_BYTES)
+                        .map_err(|e| error(e.to_string()))?,
+                };
                 let identity = (self.identity)().map_err(|cause| {
                     let remedy = match &cause {
                         IdentityError::Missing { .. } => None,

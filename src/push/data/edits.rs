@@ -1,6 +1,6 @@
 //! Inspects the data that edits put at risk, and records a verdict on each.
 //!
-//! This precedes all other steps, because they work with the declaration without the edits that wait.
+//! This precedes all other steps, because they work with a mesh without the edits that wait.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ type Obstacle = Result<Option<String>, StoreError>;
 /// The effect of the verdicts on the rest of the push.
 #[derive(Default)]
 pub(in crate::push) struct Reviewed {
-    /// The declaration without the edits that wait, if any does.
+    /// The declaration without the placements and addresses that wait, if any does.
     pub mesh: Option<Mesh>,
     refusals: Vec<Refusal>,
     /// The services whose `--accept-data` has ended the wait of an edit.
@@ -50,8 +50,10 @@ pub(in crate::push) fn review(
     progress: &mut Progress,
 ) -> Result<Reviewed, StoreError> {
     let (declared, mut reviewed) = (inputs.mesh, Reviewed::default());
-    let paths = state.read(|state, store| DeployedPaths::load(declared, state, store))?;
-    let suspects = edits::find(declared, state, &paths, inputs.deploy.recovers);
+    let paths = state.with_record(|record, state, store| {
+        DeployedPaths::load(declared, state, &record.deployed, store)
+    })?;
+    let suspects = edits::find(declared, state, &state.record.deployed, &paths);
     let mut verdicts = Vec::new();
     let mut review = Review {
         inputs,
@@ -73,23 +75,12 @@ pub(in crate::push) fn review(
             verdict,
         });
     }
-    let withheld = verdicts
-        .iter()
-        .filter(|record| record.waits() || needs_former_provider(inputs, state, record));
-    let withheld = withheld.map(|record| (&record.service, &record.edit));
-    let withheld: Vec<_> = withheld.collect();
-    reviewed.mesh = state
-        .read(|state, store| edits::withhold(declared, (&state.fleet, store), &paths, withheld))?;
-    if let Some(mesh) = &mut reviewed.mesh {
-        edits::withhold_recorded(mesh, &state.fleet, &verdicts);
-        let waiting = verdicts
-            .iter()
-            .filter(|record| record.waits() && record.edit.concerns_version());
-        let versions = waiting.map(|record| refusal(&record.service, Effect::KeepsVersion));
-        let mut removed: Vec<_> = mesh.services.keys().collect();
-        removed.retain(|name| !declared.services.contains_key(*name));
-        let providers = removed.iter().map(|name| refusal(name, Effect::Freezes));
-        reviewed.refusals = versions.chain(providers).collect();
+    for record in verdicts.iter().filter(|record| record.waits()) {
+        reviewed.refusals.extend(refusal(record, state));
+        if let Edit::Machine { .. } | Edit::Broker { .. } = record.edit {
+            let mesh = reviewed.mesh.get_or_insert_with(|| declared.clone());
+            edits::withhold_placement(mesh, &state.fleet, record);
+        }
     }
     // A rolled-back version may yet write to a path that is empty now.
     for record in verdicts
@@ -105,16 +96,13 @@ pub(in crate::push) fn review(
             inputs.note_once(FindingKind::Data.note(text).of(name));
         }
     }
-    verdicts.extend(edits::revoked_paths(declared, state, &paths));
-    let established = edits::established(declared, state);
     state.edit_data(|records| {
         records.edits = verdicts;
-        records.established = established;
         tracking::end_unassigned_waits(declared, records);
     });
     let mesh = reviewed.mesh.as_ref().unwrap_or(declared);
     if let Some((mesh, refusals)) =
-        state.read(|state, store| connections::withhold(mesh, (state, store), &inputs.deploy))?
+        state.read(|state, store| connections::withhold(mesh, state, store))?
     {
         reviewed.mesh = Some(mesh);
         reviewed.refusals.extend(refusals);
@@ -125,7 +113,7 @@ pub(in crate::push) fn review(
 /// Whether a plain push leaves the rollback of `name` in force.
 fn stays_rolled_back(inputs: &Inputs<'_>, state: &State, name: &ServiceName) -> bool {
     let stored = state.deployments.services.get(name);
-    let stored = stored.filter(|one| one.rollback.is_some() && inputs.deploy.scope.is_everything());
+    let stored = stored.filter(|one| one.rollback.is_some());
     let Some((service, stored)) = inputs.mesh.services.get(name).zip(stored) else {
         return false;
     };
@@ -137,31 +125,32 @@ fn stays_rolled_back(inputs: &Inputs<'_>, state: &State, name: &ServiceName) -> 
     declared.is_ok_and(|version| stored.applies_to(version.id))
 }
 
-/// It has no message, because the wait is reported as a problem with data.
-fn refusal(name: &ServiceName, effect: Effect) -> Refusal {
-    Refusal {
-        service: name.clone(),
-        effect,
-        kind: FindingKind::Data,
-        message: String::new(),
-        remedy: "end the wait for data first".to_owned(),
-    }
-}
-
-/// Whether the push delivers a stored version that names the former provider, whatever the verdict is.
-fn needs_former_provider(inputs: &Inputs<'_>, state: &State, record: &EditRecord) -> bool {
-    let (scope, name) = (&inputs.deploy.scope, &record.service);
-    let Some((former, _)) = record.edit.providers() else {
-        return false;
+/// The refusal that holds the service of a waiting edit, unless a rule or its placement does so.
+fn refusal(record: &EditRecord, state: &State) -> Option<Refusal> {
+    let name = &record.service;
+    let is_held = |old: &ServiceName| state.fleet.values().any(|one| one.holds(old).is_some());
+    let (message, remedy) = match &record.edit {
+        // The wait is reported as a problem with data.
+        edit if edit.concerns_version() => {
+            (String::new(), "end the wait for data first".to_owned())
+        }
+        Edit::Replacement { predecessor, .. } if !is_held(predecessor) => (
+            format!(
+                "{name} does not start, because it would lack the data of the removed {predecessor}"
+            ),
+            format!(
+                "if it is that service, set `renamed_from = \"{predecessor}\"`; otherwise run `grid push --behind --accept-data {name}`"
+            ),
+        ),
+        _ => return None,
     };
-    let stored = state.deployments.services.get(name);
-    let starts_rollback =
-        stored.is_some_and(|one| one.rollback.is_some() && one.since == state.push);
-    if !scope.rolls_back(name) && !starts_rollback {
-        return !scope.is_everything();
-    }
-    let target = stored.and_then(|stored| stored.versions.get(&stored.target));
-    target.is_some_and(|version| version.definition.consumes.contains(former))
+    Some(Refusal {
+        service: name.clone(),
+        effect: Effect::KeepsVersion,
+        kind: FindingKind::Data,
+        message,
+        remedy,
+    })
 }
 
 struct Review<'a, 's> {
@@ -180,12 +169,6 @@ impl Review<'_, '_> {
         let (inputs, name) = (self.inputs, &suspect.service);
         if stored == Some(Verdict::Accepted) || inputs.deploy.data.accepted.contains(name) {
             return Ok(Verdict::Accepted);
-        }
-        // Such a push would not deliver the edit anyway.
-        let scope = &inputs.deploy.scope;
-        let keeps_machines = !scope.is_everything() && !scope.rolls_back(name);
-        if scope.restarted().is_some() || (keeps_machines && !suspect.edit.concerns_version()) {
-            return Ok(stored.unwrap_or(Verdict::Harmless));
         }
         if let Some(plan) = inputs.hooks.plan {
             let places = suspect.sources.iter().map(|(place, _)| place);
@@ -219,7 +202,10 @@ impl Review<'_, '_> {
         let name = &suspect.service;
         if !suspect.is_lost {
             let places = suspect.sources.iter().map(|(place, _)| place);
-            for place in places.filter(|_| suspect.edit.concerns_version()) {
+            if matches!(suspect.edit, Edit::Machine { .. } | Edit::Broker { .. }) {
+                return Ok(false);
+            }
+            for place in places {
                 if self.ask(name, place, |control| control.is_bare(place))? == Ok(true) {
                     return Ok(true);
                 }
@@ -234,12 +220,14 @@ impl Review<'_, '_> {
         // A revocation removes the service, but leaves its data.
         let accounts = self.state.provisions.iter();
         let was_revoked = accounts
-            .filter(|(id, _)| id.consumer == *name)
+            .filter(|(id, _)| {
+                id.consumer == *name || suspect.edit.predecessor() == Some(&id.consumer)
+            })
             .any(|(_, account)| {
                 let mut generations = account.generations();
                 generations.any(|one| one.state == provision::State::Revoked)
             });
-        if !self.inputs.deploy.recovers && !was_revoked {
+        if !was_revoked {
             let text = format!(
                 "{name} has lost a machine or data while its edit waited; `grid restore --all DIRECTORY` recovers it"
             );

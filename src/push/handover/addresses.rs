@@ -131,7 +131,7 @@ fn is_admitted_by_address(world: &World<'_>, client: &Node) -> bool {
     let lists_clients = |provider| {
         let listener = world.mesh.setup(provider).listener.as_ref();
         let endpoint = world.mesh.endpoint(provider);
-        listener.is_some_and(|one| one.server.admits_by_address && one.networks.is_empty())
+        listener.is_some_and(|one| one.admits_by_address && one.networks.is_empty())
             && endpoint.is_some_and(|endpoint| !is_loopback(&endpoint.host))
     };
     let services = world.machine(&client.name).services();

@@ -95,7 +95,8 @@ impl HealthTests<'_, '_> {
         let catalog = self.state.catalog()?;
         let entries = catalog.possibly_running(name);
         let kept = Catalog::versions(self.state.store, entries.filter(|entry| !entry.is_undone))?;
-        let kept: Vec<_> = kept.into_values().map(Arc::new).collect();
+        let kept = kept.into_iter().map(|(id, one)| (id, Arc::new(one)));
+        let kept = kept.collect();
         let comparison = Comparison {
             composer: &self.inputs.composer,
             world: &self.state.scheduled_world(mesh),

@@ -167,14 +167,19 @@ fn end_rollback(inputs: &Inputs<'_>, state: &mut StoredState<'_>, name: &Service
     state.edit_deployment(name, |deployment| {
         // A rollback ends once the declared version differs from this one.
         if let Some(rollback) = &mut deployment.rollback {
-            rollback.declared = deployment.target;
+            (rollback.declared, rollback.lasts) = (deployment.target, false);
             deployment.overridden.clear();
         }
     });
 }
 
 /// Whether this computer and every holder have answered that they lack the image.
-fn is_lost(inputs: &Inputs<'_>, state: &StoredState<'_>, name: &ServiceName, id: Digest) -> bool {
+pub(in crate::push) fn is_lost(
+    inputs: &Inputs<'_>,
+    state: &StoredState<'_>,
+    name: &ServiceName,
+    id: Digest,
+) -> bool {
     let targets = possible_holders(inputs, state, name);
     let queries: Vec<_> = targets
         .iter()

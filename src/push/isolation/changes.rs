@@ -6,11 +6,12 @@ use std::sync::Arc;
 use crate::compose::is_equivalent;
 use crate::compose::parts::Parts;
 use crate::compose::rules::leaders::{Inputs, inputs};
-use crate::compose::rules::rollouts::{has_files_of, identify, missing_provider};
+use crate::compose::rules::rollouts::{identify, missing_provider};
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::schedule::Restriction;
 use crate::compose::{Composer, World};
 use crate::mesh::Service;
+use crate::push::versions::Versions;
 use crate::state::manifest::{FileEntry, ServiceManifest, Step};
 use crate::state::persist;
 use crate::state::step_inputs::restart_causes;
@@ -19,9 +20,6 @@ use crate::state::version::Version;
 use crate::types::{Digest, NodeName, ServiceName};
 
 const BACKEND_FILE: &str = "backend";
-
-/// The versions in the catalog that each service may run.
-pub(super) type KeptVersions = BTreeMap<ServiceName, Vec<Arc<Version>>>;
 
 #[derive(Debug, Default)]
 pub(super) struct ServiceChange {
@@ -104,14 +102,13 @@ pub(in crate::push) struct Comparison<'a> {
 
 impl Comparison<'_> {
     /// Omits the services with a revoked account, whose removal waits for no other service.
-    pub(super) fn changes(&self, kept: &KeptVersions) -> BTreeMap<ServiceName, ServiceChange> {
+    pub(super) fn changes(&self, kept: &Versions) -> BTreeMap<ServiceName, ServiceChange> {
         let world = self.world;
         let held = world.machine(self.node).declarable();
         let mut changes: BTreeMap<_, _> = held
             .map(|name| (name.clone(), ServiceChange::default()))
             .collect();
         for service in world.services_on(self.node) {
-            let kept = kept.get(&service.name).map_or(&[][..], Vec::as_slice);
             changes.insert(service.name.clone(), self.change(service, kept));
         }
         changes.retain(|name, _| {
@@ -134,7 +131,7 @@ impl Comparison<'_> {
         self.composer.versions.get(declaration, service, None).ok()
     }
 
-    pub(super) fn change(&self, service: &Service, kept: &[Arc<Version>]) -> ServiceChange {
+    pub(super) fn change(&self, service: &Service, kept: &Versions) -> ServiceChange {
         let name = &service.name;
         let stored = self.world.deployments.services.get(name);
         let mut change = ServiceChange {
@@ -157,7 +154,8 @@ impl Comparison<'_> {
         let Some(running) = &change.running else {
             return change;
         };
-        change.running_id = Some(self.kept_id(service, running, kept));
+        let noted = self.world.machine(self.node).version(name);
+        change.running_id = noted.or(Some(running.id));
         let Some(rendered) = self.render(service, running) else {
             return change;
         };
@@ -180,78 +178,47 @@ impl Comparison<'_> {
         change
     }
 
-    /// The version from which `held` was rendered: one of the service's deployment, one of `kept`, or `target`.
+    /// The version from which `held` was rendered, or `target` if that gives the same files.
     pub fn running(
         &self,
         service: &Service,
         held: &ServiceManifest,
         target: Option<&Arc<Version>>,
-        kept: &[Arc<Version>],
+        kept: &Versions,
     ) -> Option<Arc<Version>> {
         let name = &service.name;
-        match self.world.deployments.services.get(name) {
-            Some(stored) if held.command(name, Version::MARKER).is_some() => {
-                identify(stored, name, held).map(|identified| Arc::clone(identified.version))
-            }
-            _ => self.closest_version(service, held, target, kept),
+        if let Some(stored) = self.world.deployments.services.get(name)
+            && held.command(name, Version::MARKER).is_some()
+            && let Some(identified) = identify(stored, name, held)
+        {
+            return Some(Arc::clone(identified.version));
         }
-    }
-
-    /// The id of the declared version changes when the service gains or loses a machine.
-    fn kept_id(&self, service: &Service, version: &Version, kept: &[Arc<Version>]) -> Digest {
-        let mesh = self.world.mesh;
-        let same = kept.iter().find(|other| other.id == version.id);
-        let equivalent = || {
-            kept.iter()
-                .find(|other| is_equivalent(mesh, service, other, version))
+        let id = self.world.machine(self.node).version(name);
+        let noted = id.and_then(|id| kept.get(&id));
+        let is_same = |target: &&Arc<Version>| {
+            id == Some(target.id)
+                || noted.is_some_and(|noted| is_equivalent(self.world.mesh, service, noted, target))
+                || self.distance(service, held, target) == Some(0)
         };
-        same.or_else(equivalent)
-            .map_or(version.id, |found| found.id)
+        target.filter(is_same).or(noted).cloned()
     }
 
-    fn render(&self, service: &Service, version: &Arc<Version>) -> Option<ServiceManifest> {
+    /// `version` with the accounts that the machine has.
+    pub fn render(&self, service: &Service, version: &Arc<Version>) -> Option<ServiceManifest> {
         self.composer
             .with_acknowledged_accounts(self.world, self.node, service, version)
             .ok()
     }
 
-    /// Identifies a release without a version marker. Secrets may have changed since, so the files need not all match.
-    fn closest_version(
+    /// The number of files in which `version` differs from `held`. `None` if it cannot be rendered.
+    pub fn distance(
         &self,
         service: &Service,
         held: &ServiceManifest,
-        target: Option<&Arc<Version>>,
-        kept: &[Arc<Version>],
-    ) -> Option<Arc<Version>> {
-        let distance = |version: &Arc<Version>| {
-            self.render(service, version)
-                .map_or(usize::MAX, |rendered| {
-                    new_files(held, &rendered)
-                        .chain(new_files(&rendered, held))
-                        .count()
-                })
-        };
-        let to_target = target.map_or(usize::MAX, distance);
-        if to_target == 0 {
-            return target.cloned();
-        }
-        let candidates = kept
-            .iter()
-            .filter(|candidate| has_files_of(held, candidate));
-        let mut ranked: Vec<_> = candidates
-            .map(|candidate| (distance(candidate), candidate))
-            .collect();
-        // The target may have been delivered by a push that ended before it wrote the catalog.
-        let least = ranked
-            .iter()
-            .map(|(distance, _)| *distance)
-            .fold(to_target, usize::min);
-        ranked.retain(|(distance, _)| *distance == least);
-        let [(_, closest)] = ranked[..] else {
-            return None;
-        };
-        let same = target.filter(|target| is_equivalent(self.world.mesh, service, closest, target));
-        Some(Arc::clone(same.unwrap_or(closest)))
+        version: &Arc<Version>,
+    ) -> Option<usize> {
+        let rendered = self.render(service, version)?;
+        Some(new_files(held, &rendered).count() + new_files(&rendered, held).count())
     }
 }
 
@@ -279,7 +246,7 @@ pub(super) fn differs(
 }
 
 /// The files of `new` that `old` lacks or has in another form.
-fn new_files<'a>(
+pub(in crate::push) fn new_files<'a>(
     old: &'a ServiceManifest,
     new: &'a ServiceManifest,
 ) -> impl Iterator<Item = &'a FileEntry> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::changes::{Comparison, KeptVersions, ServiceChange};
+use super::changes::{Comparison, ServiceChange};
 use super::{Cause, Restrictions, ServiceFailure};
 use crate::compose::firewall::Rules;
 use crate::compose::replacements::domains::{backend_of, route_files};
@@ -13,6 +13,7 @@ use crate::delivery::StepKind;
 use crate::mesh::SITE_SERVICE;
 use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::push::inputs::Inputs;
+use crate::push::versions::Versions;
 use crate::state::health::FailedChange;
 use crate::types::{NodeName, SecretName, ServiceName};
 
@@ -31,7 +32,7 @@ impl<'a> Neighbours<'a> {
         inputs: &'a Inputs<'_>,
         world: &'a World<'a>,
         node: &'a NodeName,
-        kept: &KeptVersions,
+        kept: &Versions,
     ) -> Self {
         let comparison = Comparison {
             composer: &inputs.composer,

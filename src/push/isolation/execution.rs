@@ -1,14 +1,10 @@
 //! Records the failures of services and their restrictions, and reports both at the end of the push.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use super::ServiceFailure;
-use super::changes::KeptVersions;
 use super::dependents::Neighbours;
-use super::held_versions::record_running_versions;
 use super::outcomes::ServiceReport;
-use crate::compose::rules::rollouts::has_files_of;
 use crate::compose::schedule::Schedule;
 use crate::delivery::StepKind;
 use crate::push::failures::{Failures, Problem};
@@ -16,7 +12,7 @@ use crate::push::planner::Planner;
 use crate::push::report::event::Event;
 use crate::push::run::Run;
 use crate::push::survey::Survey;
-use crate::push::versions::Catalog;
+use crate::push::versions::Versions;
 use crate::store::StoreError;
 use crate::types::{FindingKind, NodeName, ServiceName, Severity};
 
@@ -88,7 +84,6 @@ impl Run<'_> {
             neighbours.restrictions = std::mem::take(&mut isolation.services);
             neighbours.isolate(failure, is_down);
             (isolation.services, isolation.continues) = (neighbours.restrictions, true);
-            record_running_versions(&mut records, world.machine(node), &neighbours.changes);
             records
                 .failed_changes
                 .insert(node.clone(), neighbours.failed_changes);
@@ -100,10 +95,11 @@ impl Run<'_> {
         Ok(())
     }
 
+    /// The versions that `nodes` run.
     pub(super) fn kept_versions(
         &mut self,
         nodes: &BTreeSet<NodeName>,
-    ) -> Result<KeptVersions, StoreError> {
+    ) -> Result<Versions, StoreError> {
         self.kept_versions_of(nodes, |_| true)
     }
 
@@ -111,23 +107,13 @@ impl Run<'_> {
         &mut self,
         nodes: &BTreeSet<NodeName>,
         is_wanted: impl Fn(&ServiceName) -> bool,
-    ) -> Result<KeptVersions, StoreError> {
-        let (catalog, mut kept) = (self.state.catalog()?, KeptVersions::new());
-        for (name, service) in &self.inputs.mesh.services {
-            if !service.nodes.is_disjoint(nodes) && is_wanted(name) {
-                let mut versions =
-                    Catalog::versions(self.state.store, catalog.possibly_running(name))?;
-                // A rollback to a later version has made that one the last, although no machine may have it yet.
-                let mut held = nodes
-                    .iter()
-                    .filter_map(|node| self.state.fleet.get(node)?.holds(name));
-                if held.any(|held| !versions.values().any(|version| has_files_of(held, version))) {
-                    versions = Catalog::versions(self.state.store, catalog.entries(name))?;
-                }
-                kept.insert(name.clone(), versions.into_values().map(Arc::new).collect());
-            }
-        }
-        Ok(kept)
+    ) -> Result<Versions, StoreError> {
+        let machines = nodes.iter().filter_map(|node| self.state.fleet.get(node));
+        let notes = machines.filter_map(|machine| machine.release_notes());
+        let notes = notes.flat_map(|notes| &notes.services);
+        let wanted = notes.filter(|(name, _)| is_wanted(name));
+        let ids = wanted.filter_map(|(_, note)| note.version).collect();
+        self.state.versions(ids)
     }
 
     /// The report has one failure for each machine, which must not hide those of the services that were delivered.
@@ -184,7 +170,6 @@ impl Run<'_> {
             self.mark_rolled_back(&finished);
         }
         self.forget_ended_changes();
-        self.forget_held_versions();
         self.state.record_all()?;
         self.state.commit(Vec::new())?;
         Ok(report)

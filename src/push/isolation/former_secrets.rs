@@ -2,7 +2,6 @@
 //! value, so it cannot redact the output of the commands with which a rollback restores them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use super::changes::{Comparison, ServiceChange};
 use crate::compose::parts::Parts;
@@ -55,7 +54,7 @@ impl Run<'_> {
             .kept_versions_of(&nodes, is_suspect)
             .unwrap_or_default();
         let mesh = self.inputs.mesh;
-        let mut versions = kept.values().flatten();
+        let mut versions = kept.values();
         if mesh.secrets.is_empty() && !versions.any(|version| reads_removed_secret(mesh, version)) {
             return ServicesByNode::new();
         }
@@ -67,25 +66,20 @@ impl Run<'_> {
                 node,
             };
             names.retain(|name| {
-                let kept = kept.get(name).map_or(&[][..], Vec::as_slice);
                 let service = mesh.services.get(name);
-                service.is_some_and(|service| {
-                    may_change_secret(mesh, &comparison.change(service, kept), kept)
-                })
+                service.is_some_and(|one| may_change_secret(mesh, &comparison.change(one, &kept)))
             });
         }
         suspects
     }
 }
 
-fn may_change_secret(mesh: &Mesh, change: &ServiceChange, kept: &[Arc<Version>]) -> bool {
+fn may_change_secret(mesh: &Mesh, change: &ServiceChange) -> bool {
     let reads_secret = |version: Option<&Version>| {
         version.is_some_and(|version| !secrets_read_by(mesh, version).is_empty())
     };
     let (running, target) = (change.running.as_deref(), change.target.as_deref());
-    // Such a version cannot be rendered, so another one may have been taken for the running one.
-    let mut earlier = kept.iter().chain(&change.running);
-    let has_removed_secret = earlier.any(|version| reads_removed_secret(mesh, version));
+    let has_removed_secret = running.is_some_and(|version| reads_removed_secret(mesh, version));
     if change.is_compared {
         change.has_new_inputs && (reads_secret(running) || has_removed_secret)
     } else {

@@ -6,7 +6,6 @@ pub(super) mod changes;
 mod dependents;
 mod execution;
 mod former_secrets;
-mod held_versions;
 pub(crate) mod outcomes;
 mod planning;
 pub(super) mod remedies;

@@ -103,7 +103,6 @@ pub(crate) fn rollback_hints(composer: &Composer, world: &World<'_>) -> Vec<Stri
     let records = &world.deployments.health;
     let mut targets = BTreeMap::<&ServiceName, BTreeSet<Option<u64>>>::new();
     for (node, changes) in &records.failed_changes {
-        let held = records.held_on(world.machine(node));
         for (name, failed) in changes {
             let target = Comparison {
                 composer,
@@ -112,8 +111,9 @@ pub(crate) fn rollback_hints(composer: &Composer, world: &World<'_>) -> Vec<Stri
             }
             .target(name)
             .map(|version| version.id);
-            let running = held.and_then(|held| held.get(name));
-            if target == failed.version && running.is_some_and(|running| *running != target) {
+            let machine = world.machine(node);
+            let runs_other = machine.holds(name).is_some() && machine.version(name) != target;
+            if target == failed.version && runs_other {
                 targets.entry(name).or_default().insert(failed.rollback_to);
             }
         }

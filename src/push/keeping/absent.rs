@@ -7,17 +7,14 @@ use super::{clear_text, open_paths, shared_redis};
 use crate::mesh::{Mesh, Service};
 use crate::provision::Provisions;
 use crate::push::stored_state::StoredState;
-use crate::push::versions::Catalog;
 use crate::state::sent::Machine;
-use crate::state::version::Version;
-use crate::store::{State, StoreError};
+use crate::store::State;
 use crate::types::ServiceName;
 
-/// The store no longer has their bindings and routes.
 #[derive(Debug, Default)]
 pub(super) struct Absent {
-    /// The version of each that ran last.
-    versions: BTreeMap<ServiceName, Version>,
+    /// The providers that each has consumed.
+    services: BTreeMap<ServiceName, BTreeSet<ServiceName>>,
     exposures: BTreeSet<String>,
 }
 
@@ -46,33 +43,22 @@ pub(super) fn record_exposures(mesh: &Mesh, state: &mut StoredState<'_>) {
 }
 
 impl Absent {
-    pub fn load(
-        mesh: &Mesh,
-        recovers: bool,
-        state: &mut StoredState<'_>,
-    ) -> Result<Self, StoreError> {
-        let mut services: Vec<_> = mesh.services.values().collect();
-        services.retain(|service| is_missing(service, recovers, state));
-        let mut absent = Self::default();
-        if services.is_empty() {
-            return Ok(absent);
+    pub fn find(mesh: &Mesh, recovers: bool, state: &StoredState<'_>) -> Self {
+        let services = mesh.services.values();
+        let services = services.filter_map(|service| {
+            state.record.deployed.instances(&service.name).next()?;
+            let providers = state.record.entry(&service.name)?.service.consumes.keys();
+            is_missing(service, recovers, state)
+                .then(|| (service.name.clone(), providers.cloned().collect()))
+        });
+        Self {
+            services: services.collect(),
+            exposures: state.deployments.data.exposures.clone(),
         }
-        absent
-            .exposures
-            .clone_from(&state.deployments.data.exposures);
-        let catalog = state.catalog()?;
-        for Service { name, .. } in services {
-            let entry = catalog.entries(name).iter().rfind(|one| !one.is_undone);
-            let last = Catalog::versions(state.store, entry)?.into_values();
-            absent
-                .versions
-                .extend(last.map(|version| (name.clone(), version)));
-        }
-        Ok(absent)
     }
 
     pub fn contains(&self, name: &ServiceName) -> bool {
-        self.versions.contains_key(name)
+        self.services.contains_key(name)
     }
 
     /// The effect on an absent service of an exposure that its stored version would have too.
@@ -85,13 +71,13 @@ impl Absent {
     }
 
     pub fn has_consumed(&self, name: &ServiceName, provider: &ServiceName) -> bool {
-        let last = self.versions.get(name);
-        last.is_some_and(|version| version.definition.consumes.contains(provider))
+        let providers = self.services.get(name);
+        providers.is_some_and(|providers| providers.contains(provider))
     }
 }
 
 /// Whether `service` may have been revoked and issued again. A revoked generation is pruned, so only the number tells.
-pub(super) fn has_later_account(service: &Service, provisions: &Provisions) -> bool {
+fn has_later_account(service: &Service, provisions: &Provisions) -> bool {
     let providers = service.consumes.keys();
     let mut accounts = providers.filter_map(|provider| provisions.get(provider, &service.name));
     accounts.clone().all(|account| !account.is_revoked())
@@ -99,7 +85,7 @@ pub(super) fn has_later_account(service: &Service, provisions: &Provisions) -> b
 }
 
 /// Only a recovery takes a new machine for the replacement of a lost one.
-fn is_missing(service: &Service, recovers: bool, state: &State) -> bool {
+pub(super) fn is_missing(service: &Service, recovers: bool, state: &State) -> bool {
     let holds = |machine: &Machine| machine.holds(&service.name).is_some();
     let mut nodes = service.nodes.iter();
     nodes.any(|node| !state.fleet.get(node).is_some_and(holds))

@@ -1,18 +1,12 @@
 //! Refuses the versions in which the declaration itself shows a fault.
 
 use super::refusals::{Effect, Refusal};
-use crate::compose::World;
 use crate::mesh::Mesh;
 use crate::mesh::faults::{self, Fault};
-use crate::push::DeployOptions;
 use crate::types::FindingKind;
 
-/// A recovery must start the services that ran before.
-pub(super) fn in_versions(world: &World<'_>, deploy: &DeployOptions) -> Vec<Refusal> {
-    if deploy.recovers {
-        return Vec::new();
-    }
-    let faults = faults::in_versions(world.mesh);
+pub(super) fn in_versions(mesh: &Mesh) -> Vec<Refusal> {
+    let faults = faults::in_versions(mesh);
     faults.into_iter().map(refusal).collect()
 }
 

@@ -1,170 +1,303 @@
-//! Derives the declaration in which each kept service has its deployed machines, providers and application.
+//! Derives the mesh from which a command works that does not deploy. The checkout supplies little more than access.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
-use super::refusals::{Effect, Refusal};
-use super::{Keeping, KeptService};
-use crate::compose::replacements::domains::route_of;
-use crate::data::edits::add_dropped_paths;
-use crate::mesh::{Mesh, Service};
-use crate::state::manifest::ServiceManifest;
-use crate::state::version::Version;
+use super::placement::{Layout, place};
+use crate::mesh::{CheckoutState, Mesh, Node, SecretSource, Service};
+use crate::push::versions::Record;
+use crate::push::{DeployOptions, Scope};
+use crate::state::deployed::ServiceEntry;
+use crate::state::location::Location;
 use crate::store::State;
-use crate::types::{FindingKind, NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
-/// The instances of a service on declared machines, including those of a send with an unknown result.
-type Instances<'a> = [(&'a NodeName, &'a ServiceManifest)];
-type ByService<'a> = BTreeMap<&'a ServiceName, Vec<(&'a NodeName, &'a ServiceManifest)>>;
+pub(crate) struct DeployedMesh {
+    pub mesh: Mesh,
+    /// The routes that are as the checkout declares them.
+    pub(super) from_checkout: BTreeSet<ServiceName>,
+}
 
-pub(super) fn of(keeping: &Keeping<'_>, state: &State) -> Mesh {
-    let mut mesh = keeping.declared.clone();
-    let all = all_instances(keeping.declared, state);
-    let instances = |name: &ServiceName| all.get(name).map_or(&[][..], Vec::as_slice);
-    for (name, kept) in &keeping.services {
-        let Some(service) = mesh.services.get_mut(name) else {
-            continue;
-        };
-        let (deployed, is_rollback) = (
-            placement(service, instances(name), state),
-            keeping.scope.rolls_back(name),
-        );
-        // The first push of a recovery has forgotten the lost releases.
-        let is_recovered = is_recovered(keeping, name, kept) && deployed.is_subset(&service.nodes);
-        // A rollback also starts its service where the withdrawn version has failed to.
-        if !(is_rollback || is_recovered) || service.nodes.is_subset(&deployed) {
-            place(service, deployed, instances(name));
+impl DeployedMesh {
+    pub fn new(checkout: &Mesh, state: &State, record: &Record, deploy: &DeployOptions) -> Self {
+        let mut mesh = settings(checkout, record, deploy);
+        for entry in record.entries() {
+            add_entry(&mut mesh, entry);
         }
-        if !is_rollback {
-            service.image_source = None;
+        drop_predecessors(&mut mesh, state);
+        let layout = Layout::new(&mesh, state, record);
+        for service in mesh.services.values_mut() {
+            let declared = checkout.services.get(&service.name);
+            let mut nodes = layout.machines(service);
+            if deploy.recovers {
+                nodes.extend(recovery_machines(checkout, state, record, service));
+            }
+            place(service, nodes, &layout);
+            if let Some(declared) = declared {
+                take_settings(service, declared, state, deploy);
+            }
         }
-        let started = kept.pinned.as_ref().filter(|_| is_recovered);
-        let needed = kept.returns_to.as_ref().or(started);
-        restore(service, kept, needed.map(Arc::as_ref), instances(name));
+        if let Scope::KeepVersions { rolled_back } = &deploy.scope {
+            for name in rolled_back {
+                prepare_rollback(&mut mesh, name, checkout, state, record);
+            }
+        }
+        let mut from_checkout = BTreeSet::new();
+        if deploy.takes_network() && deploy.checkout == CheckoutState::Current {
+            from_checkout = take_routes(&mut mesh, checkout);
+        }
+        if deploy.takes_network() && !deploy.recovers {
+            drop_new_machines(&mut mesh, state);
+        }
+        drop_dangling_names(&mut mesh);
+        let names: Vec<_> = mesh.services.keys().cloned().collect();
+        layout.find_local_balancers(&mut mesh, &names);
+        let services = &mesh.services;
+        (mesh.recorded.undeployed).retain(|name| !services.contains_key(name));
+        Self {
+            mesh,
+            from_checkout,
+        }
     }
-    // A kept version may yet write to a path that is empty now.
-    let edits = state.deployments.data.edits.iter();
-    add_dropped_paths(&mut mesh, edits.filter(|one| keeping.keeps(&one.service)));
-    for name in keeping.services.keys() {
-        find_local_balancer(&mut mesh, name, &all);
+}
+
+/// The mesh without its services.
+fn settings(checkout: &Mesh, record: &Record, deploy: &DeployOptions) -> Mesh {
+    let (deployed, is_outdated) = (&record.deployed, deploy.checkout == CheckoutState::Outdated);
+    let entry = deployed.settings.possible();
+    let mut mesh = entry.map_or(checkout, |entry| &entry.mesh).settings();
+    mesh.name = checkout.name.clone();
+    mesh.recipients.clone_from(&checkout.recipients);
+    mesh.recorded.is_whole_mesh = true;
+    if let Some(entry) = entry {
+        mesh.recorded.templates.clone_from(&entry.templates);
+        mesh.recorded.undeployed.clone_from(&entry.services);
     }
-    if !keeping.scope.is_everything() {
-        drop_new_machines(&mut mesh, state);
+    mesh.secrets.clone_from(&deployed.secrets);
+    for (name, source) in &checkout.secrets {
+        if !is_outdated || !mesh.secrets.contains_key(name) {
+            mesh.secrets.insert(name.clone(), source.clone());
+        }
+    }
+    if deploy.takes_network() {
+        mesh.nodes.clone_from(&checkout.nodes);
+        mesh.encryption = checkout.encryption;
+        mesh.kept_hosts.clear();
+        return mesh;
+    }
+    for (name, slot) in &deployed.nodes {
+        let declared = checkout.nodes.get(name);
+        // A machine that the checkout has dropped may be compromised.
+        if let Some(node) = slot.possible()
+            && (declared.is_some() || is_outdated)
+        {
+            let node = with_access(node.clone(), declared, is_outdated);
+            mesh.nodes.insert(name.clone(), node);
+        }
     }
     mesh
 }
 
-/// Whether the push starts the stored version of a lost or revoked service whose change only waits.
-fn is_recovered(keeping: &Keeping<'_>, name: &ServiceName, kept: &KeptService) -> bool {
-    let refusals = keeping.refusals.iter();
-    let is_wait = |refusal: &Refusal| {
-        // A provider may be refused for its new machine.
-        let service = keeping.declared.services.get(&refusal.service);
-        let provides = service.is_some_and(|service| service.provides.is_some());
-        matches!(refusal.kind, FindingKind::Data | FindingKind::General)
-            || refusal.effect == Effect::KeepsVersionWithCompanions
-            || (refusal.effect == Effect::KeepsVersion && !provides)
+/// `node` with the checkout's hold, and with its login if that is for the deployed address.
+fn with_access(mut node: Node, declared: Option<&Node>, is_outdated: bool) -> Node {
+    // The key may be that of another operator.
+    node.identity.take_if(|path| !path.exists());
+    let Some(declared) = declared else {
+        return node;
     };
-    keeping.brings_back(name)
-        && !kept.candidates.is_empty()
-        && refusals.clone().any(is_wait)
-        && refusals
-            .filter(|refusal| refusal.service == *name)
-            .all(is_wait)
+    if declared.hold.is_some() || !is_outdated {
+        node.hold.clone_from(&declared.hold);
+    }
+    if Location::of(&node).address != declared.host() {
+        return node;
+    }
+    Node {
+        port: declared.port,
+        user: declared.user.clone(),
+        identity: declared.identity.clone(),
+        courier: declared.courier,
+        become_root: declared.become_root,
+        become_password: declared.become_password.clone(),
+        ..node
+    }
 }
 
-/// Gives `name` and its route their deployed machines, if they have any.
-pub(super) fn keep_machines(mesh: &mut Mesh, name: &ServiceName, state: &State) {
-    let all = all_instances(mesh, state);
-    let route = route_of(name).filter(|route| mesh.route(route).is_some());
-    for name in route.iter().chain([name]) {
-        if let Some((service, instances)) = mesh.services.get_mut(name).zip(all.get(name)) {
-            let deployed = placement(service, instances, state);
-            place(service, deployed, instances);
+/// Puts `entry` in place of the service of that name.
+pub(super) fn add_entry(mesh: &mut Mesh, entry: &ServiceEntry) {
+    let name = &entry.service.name;
+    mesh.services.insert(name.clone(), entry.service.clone());
+    mesh.policies.remove(name);
+    let policy = entry.policy.clone();
+    mesh.policies
+        .extend(policy.map(|policy| (name.clone(), policy)));
+    mesh.recorded.templates.extend(entry.templates.clone());
+}
+
+/// A service whose successor has started stays as it is until it leaves, and so does its route.
+fn drop_predecessors(mesh: &mut Mesh, state: &State) {
+    let is_running = |name: &ServiceName| {
+        let mut machines = state.fleet.values();
+        machines.any(|machine| machine.holds(name).is_some())
+    };
+    let mut replaced = BTreeSet::new();
+    for (name, succession) in &state.deployments.data.handovers.successions {
+        if mesh.services.contains_key(name) && is_running(name) {
+            replaced.extend(succession.predecessors.iter().cloned());
         }
     }
-    find_local_balancer(mesh, name, &all);
-}
-
-fn all_instances<'a>(mesh: &Mesh, state: &'a State) -> ByService<'a> {
-    let mut all = ByService::new();
-    for (node, machine) in &state.fleet {
-        if mesh.nodes.contains_key(node) {
-            for (name, held) in machine.possible() {
-                all.entry(name).or_default().push((node, held));
-            }
+    for service in mesh.services.values() {
+        if !service.renamed_from.is_empty() && is_running(&service.name) {
+            let is_leaving = |old: &&ServiceName| !is_running(old);
+            replaced.extend(service.renamed_from.iter().filter(is_leaving).cloned());
         }
     }
-    all
-}
-
-fn find_local_balancer(mesh: &mut Mesh, name: &ServiceName, all: &ByService<'_>) {
-    let balancers = route_of(name).map(|route| match mesh.services.get(&route) {
-        Some(declared) => declared.nodes.clone(),
-        None => nodes_of(all.get(&route).map_or(&[][..], Vec::as_slice)),
+    mesh.services.retain(|name, _| !replaced.contains(name));
+    let names: BTreeSet<_> = mesh.services.keys().cloned().collect();
+    mesh.services.retain(|_, service| {
+        let route = service.route.as_ref();
+        route.is_none_or(|route| names.contains(&route.service))
     });
-    if let Some((service, balancers)) = mesh.services.get_mut(name).zip(balancers)
-        && service.application.web.is_some()
+}
+
+/// The namesakes of the lost machines of `service`, or else those on which the checkout has it or its successor.
+fn recovery_machines(
+    checkout: &Mesh,
+    state: &State,
+    record: &Record,
+    service: &Service,
+) -> BTreeSet<NodeName> {
+    let name = &service.name;
+    let recorded = record
+        .deployed
+        .instances(name)
+        .map(|(node, _)| node.clone());
+    let (mut nodes, gone): (BTreeSet<_>, BTreeSet<_>) =
+        recorded.partition(|node| checkout.nodes.contains_key(node));
+    let is_interrupted_move = nodes.is_empty() && gone.is_empty();
+    if !gone.is_empty() || is_interrupted_move {
+        let heirs = heirs(checkout, state, name).flat_map(|heir| &heir.nodes);
+        nodes.extend(heirs.cloned());
+    }
+    // A provider that has arrived on its new machine does not return to the one that it was leaving.
+    if service.provides.is_some() && !nodes.is_disjoint(&service.nodes) && gone.is_empty() {
+        nodes.retain(|node| service.nodes.contains(node) && !holds(state, node, name));
+    }
+    nodes
+}
+
+fn holds(state: &State, node: &NodeName, name: &ServiceName) -> bool {
+    let machine = state.fleet.get(node);
+    machine.is_some_and(|machine| machine.holds(name).is_some())
+}
+
+/// The service `name` of the checkout, or else those that are to replace it.
+fn heirs<'a>(
+    checkout: &'a Mesh,
+    state: &'a State,
+    name: &'a ServiceName,
+) -> impl Iterator<Item = &'a Service> {
+    let replaces = move |service: &Service| {
+        let mut edits = state.deployments.data.edits.iter();
+        service.renamed_from.contains(name)
+            || edits.any(|one| one.service == service.name && one.edit.predecessor() == Some(name))
+    };
+    let is_declared = checkout.services.contains_key(name);
+    let services = checkout.services.values();
+    services.filter(move |service| service.name == *name || (!is_declared && replaces(service)))
+}
+
+/// Takes the few settings that the command delivers from the checkout.
+fn take_settings(service: &mut Service, declared: &Service, state: &State, deploy: &DeployOptions) {
+    if deploy.scope == Scope::keep_versions() && deploy.checkout != CheckoutState::Outdated {
+        let window = state.deployments.maintenance.get(&service.name);
+        if deploy.checkout == CheckoutState::Current && window.is_none_or(|one| !one.is_frozen) {
+            // The checkout says nothing about a process that its version lacks.
+            (service.stopped).retain(|name| !declared.application.run.contains_key(name));
+        }
+        service.stopped.extend(declared.stopped.iter().cloned());
+    }
+    let is_managed = !service.setup.installs_server && service.application.run.is_empty();
+    if deploy.takes_network()
+        && let Some((provides, new)) = service.provides.as_mut().zip(declared.provides.as_ref())
     {
-        service.has_local_balancer = balancers.len() == 1 && balancers == service.nodes;
+        if is_managed && provides.host.is_some() && new.host.is_some() {
+            (provides.port, provides.tls) = (new.port, new.tls);
+            provides.ca.clone_from(&new.ca);
+            provides.host.clone_from(&new.host);
+        } else if service.nodes == declared.nodes {
+            // It may name the machine's new address.
+            provides.host.clone_from(&new.host);
+        }
     }
 }
 
-fn nodes_of(instances: &Instances<'_>) -> BTreeSet<NodeName> {
-    instances.iter().map(|(node, _)| (*node).clone()).collect()
-}
-
-fn placement(service: &Service, instances: &Instances<'_>, state: &State) -> BTreeSet<NodeName> {
-    let mut holders = nodes_of(instances);
-    let handovers = &state.deployments.data.handovers;
-    holders.retain(|node| {
-        service.nodes.contains(node) || !handovers.has_extra_route(&service.name, node)
-    });
-    // During a move, the old server is no machine to which consumers should be bound.
-    let arrived = &holders & &service.nodes;
-    if service.provides.is_some() && !arrived.is_empty() {
-        arrived
-    } else {
-        holders
-    }
-}
-
-/// A provider's `host` may name a machine that it does not get, so it stays as deployed with the machines.
-fn place(service: &mut Service, nodes: BTreeSet<NodeName>, instances: &Instances<'_>) {
-    let servers = instances
-        .iter()
-        .filter(|(node, held)| nodes.contains(*node) && held.provides.is_some());
-    let mut endpoints = servers.map(|(_, held)| held.endpoint.as_ref());
-    if let Some(provides) = service.provides.as_mut().filter(|_| service.nodes != nodes)
-        && let Some(endpoint) = endpoints.next()
-        && endpoints.all(|other| other == endpoint)
-    {
-        provides.host = endpoint.map(|endpoint| endpoint.host.clone());
-        provides.port = endpoint.map_or(provides.port, |endpoint| endpoint.port);
-    }
-    service.nodes = nodes;
-}
-
-/// `needed` is a version that the push may start.
-fn restore(
-    service: &mut Service,
-    kept: &KeptService,
-    needed: Option<&Version>,
-    instances: &Instances<'_>,
+/// The earlier version may need other providers. It also starts where the withdrawn version has failed to.
+fn prepare_rollback(
+    mesh: &mut Mesh,
+    name: &ServiceName,
+    checkout: &Mesh,
+    state: &State,
+    record: &Record,
 ) {
-    let needed = needed.map(|version| &version.definition);
-    service.consumes.retain(|provider, _| {
-        let mut bindings = instances.iter().map(|(_, held)| &held.bindings);
-        bindings.any(|bindings| bindings.contains_key(provider))
-            || needed.is_some_and(|needed| needed.consumes.contains(provider))
-    });
-    if service.nodes.is_empty() {
-        service.renamed_from.clear();
+    let (Some(service), Some(declared)) =
+        (mesh.services.get_mut(name), checkout.services.get(name))
+    else {
+        return;
+    };
+    for (provider, consumption) in &declared.consumes {
+        let entry = service.consumes.entry(provider.clone());
+        entry.or_insert_with(|| consumption.clone());
     }
-    // Routes and firewalls read these settings too.
-    if let Some(version) = &kept.pinned {
-        service.application = version.definition.application.clone().unwrap_or_default();
+    // An interrupted push may have added a path that has files by now.
+    let slot = record.deployed.services.get(name);
+    if let Some(proposal) = slot.and_then(|slot| slot.proposed.as_ref()) {
+        let paths = service
+            .persist
+            .iter()
+            .chain(&proposal.entry.service.persist);
+        service.persist = crate::data::edits::merged(paths);
     }
+    let (failed, is_nowhere) = (
+        &state.deployments.health.failed_changes,
+        service.nodes.is_empty(),
+    );
+    let entry = record.entry(name).map(|entry| &entry.service);
+    for node in checkout.machines_of(declared) {
+        let was_tried = failed
+            .get(&node.name)
+            .is_some_and(|one| one.contains_key(name))
+            || entry.is_some_and(|entry| entry.nodes.contains(&node.name));
+        if is_nowhere || was_tried {
+            service.nodes.insert(node.name.clone());
+            let known = mesh.nodes.entry(node.name.clone());
+            known.or_insert_with(|| node.clone());
+        }
+    }
+}
+
+/// Gives each deployed service with `web` the route that the checkout has for it.
+fn take_routes(mesh: &mut Mesh, checkout: &Mesh) -> BTreeSet<ServiceName> {
+    let mut taken = BTreeSet::new();
+    for declared in checkout.services.values() {
+        let Some(route) = &declared.route else {
+            continue;
+        };
+        let origin = &route.origin().service;
+        let services = checkout.services.get(origin).zip(mesh.services.get(origin));
+        let Some((new, deployed)) = services else {
+            continue;
+        };
+        if mesh.application(&route.service).web.is_none() {
+            continue;
+        }
+        let mut service = declared.clone();
+        // By default a route is on its service's machines, which do not change.
+        if service.nodes == new.nodes {
+            service.nodes.clone_from(&deployed.nodes);
+        }
+        taken.insert(service.name.clone());
+        mesh.services.insert(service.name.clone(), service);
+    }
+    taken
 }
 
 fn drop_new_machines(mesh: &mut Mesh, state: &State) {
@@ -174,4 +307,30 @@ fn drop_new_machines(mesh: &mut Mesh, state: &State) {
         let machine = state.fleet.get(node);
         assigned.contains(node) || machine.is_some_and(|machine| machine.is_known())
     });
+}
+
+/// Entries of different pushes may name services that the mesh lacks, or follow each other.
+pub(super) fn drop_dangling_names(mesh: &mut Mesh) {
+    let names: BTreeSet<_> = mesh.services.keys().cloned().collect();
+    let providers = mesh.services.values().filter(|one| one.provides.is_some());
+    let providers: BTreeSet<_> = providers.map(|one| one.name.clone()).collect();
+    for name in &names {
+        let is_circular = (mesh.leaders(name).take(names.len())).any(|leader| leader == name);
+        let Some(service) = mesh.services.get_mut(name) else {
+            continue;
+        };
+        (service.follows).take_if(|leader| is_circular || !names.contains(leader));
+        service.drain.take_if(|drain| !names.contains(&drain.via));
+        service.consumes.retain(|name, _| providers.contains(name));
+        service.renamed_from.retain(|old| !names.contains(old));
+    }
+    mesh.policies.retain(|name, _| names.contains(name));
+}
+
+/// Adds the secrets that only the record still has.
+pub(super) fn add_secrets(mesh: &mut Mesh, record: &Record) {
+    for (name, source) in &record.deployed.secrets {
+        let entry = mesh.secrets.entry(name.clone());
+        entry.or_insert_with(|| SecretSource::clone(source));
+    }
 }

@@ -1,39 +1,36 @@
-//! Refuses any other version of a service whose maintenance is frozen, and also its removal or replacement.
+//! Refuses any other version of a service whose maintenance is frozen, its removal or replacement, and the start
+//! of a stopped process.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use super::refusals::{Effect, Refusal};
 use crate::compose::{Composer, World, is_equivalent, replacements};
 use crate::mesh::Mesh;
-use crate::push::DeployOptions;
 use crate::push::isolation::changes::Comparison;
 use crate::push::stored_state::StoredState;
-use crate::push::versions::Catalog;
+use crate::push::versions::Versions;
 use crate::state::maintenance::window_names;
-use crate::state::version::Version;
 use crate::store::StoreError;
+use crate::types::text::list;
 use crate::types::{FindingKind, ServiceName};
 
-/// A recovery must start the services, whichever version the checkout has.
 pub(super) fn refusals(
     composer: &Composer,
     mesh: &Mesh,
-    deploy: &DeployOptions,
     state: &mut StoredState<'_>,
 ) -> Result<Vec<Refusal>, StoreError> {
     let windows = state.deployments.maintenance.iter();
     let frozen = windows.filter(|(_, window)| window.is_frozen);
     let frozen: Vec<_> = frozen.map(|(name, _)| name.clone()).collect();
-    if frozen.is_empty() || deploy.recovers || !deploy.scope.is_everything() {
+    if frozen.is_empty() {
         return Ok(Vec::new());
     }
-    let catalog = state.catalog()?;
     let handovers = replacements::track(mesh, &state.fleet, &state.deployments.data);
-    let mut refusals = Vec::new();
+    let mut refusals = of_stopped(mesh, state);
     for name in &frozen {
-        let kept = Catalog::versions(state.store, catalog.possibly_running(name))?;
-        let kept: Vec<_> = kept.into_values().map(Arc::new).collect();
+        let instances = state.record.deployed.instances(name);
+        let ids = instances.filter_map(|(_, note)| note.version).collect();
+        let kept = state.versions(ids)?;
         if would_change(composer, &state.world(mesh), name, &kept) {
             let is_heir = |other: &&ServiceName| {
                 window_names(mesh, &handovers, other).any(|former| former == name)
@@ -45,12 +42,30 @@ pub(super) fn refusals(
     Ok(refusals)
 }
 
+/// A refusal for each frozen service whose `stopped` in `mesh` lacks a deployed name.
+pub(super) fn of_stopped(mesh: &Mesh, state: &StoredState<'_>) -> Vec<Refusal> {
+    let windows = state.deployments.maintenance.iter();
+    let frozen = windows.filter(|(_, window)| window.is_frozen);
+    let refusals = frozen.filter_map(|(name, _)| {
+        let (deployed, declared) = (&state.record.entry(name)?.service, mesh.services.get(name)?);
+        let started = &deployed.stopped - &declared.stopped;
+        (!started.is_empty()).then(|| Refusal {
+            message: format!(
+                "{} of {name} stays in `stopped`, because its maintenance is frozen",
+                list(&started)
+            ),
+            ..refusal(name, name)
+        })
+    });
+    refusals.collect()
+}
+
 /// Whether the push would deliver another version than a machine runs, or last ran. `kept` are those that it may run.
 fn would_change(
     composer: &Composer,
     world: &World<'_>,
     name: &ServiceName,
-    kept: &[Arc<Version>],
+    kept: &Versions,
 ) -> bool {
     let machines = world.fleet.iter();
     let machines = machines.filter(|(node, _)| world.mesh.nodes.contains_key(*node));
@@ -75,8 +90,9 @@ fn would_change(
     }
     // A revocation has removed the service, or its machines are lost.
     if instances.clone().next().is_none() {
-        let differs = |old: &Arc<Version>| !is_equivalent(world.mesh, service, old, &target);
-        return !kept.is_empty() && kept.iter().all(differs);
+        let mut versions = kept.values();
+        return !kept.is_empty()
+            && !versions.any(|old| is_equivalent(world.mesh, service, old, &target));
     }
     instances.any(|(node, held)| {
         let running = comparison(node).running(service, held, Some(&target), kept);
@@ -87,7 +103,7 @@ fn would_change(
 fn refusal(service: &ServiceName, frozen: &ServiceName) -> Refusal {
     Refusal {
         service: service.clone(),
-        effect: Effect::KeepsVersion,
+        effect: Effect::KeepsOnlyVersion,
         kind: FindingKind::General,
         message: if service == frozen {
             format!("{service} keeps its version, because its maintenance is frozen")

@@ -1,9 +1,10 @@
 //! Rule 14, keeping: a service keeps its deployed version, from the store, while a push delivers everything else.
 //!
-//! The push then works from a copy of the declaration in which those services are as deployed. So the other rules
-//! neither start nor move them, and still give them current accounts and secrets.
+//! The push then works from a mesh in which those services have their entries of the deployed record. So the other
+//! rules neither start nor move them, and still give them current accounts and secrets.
 
 mod absent;
+mod adoption;
 mod clear_text;
 pub(super) mod connections;
 mod declared_faults;
@@ -11,29 +12,37 @@ mod deployed_mesh;
 mod document_root;
 mod first_loads;
 mod frozen_versions;
+mod kept_service;
+mod left_out;
 mod open_paths;
 mod open_ports;
+mod placement;
 pub(crate) mod refusals;
 pub(super) mod report;
 mod restrictions;
+pub(crate) mod rollbacks;
 mod secrets;
 mod selection;
 mod shared_redis;
+mod whole_mesh;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use self::absent::Absent;
 pub(crate) use self::absent::deployed_exposures;
+pub(crate) use self::adoption::adopt;
+pub(crate) use self::deployed_mesh::DeployedMesh;
+use self::kept_service::{Course, KeptServices};
 use self::refusals::{Effect, Refusal};
-use self::selection::Selection;
+use self::restrictions::Obstacle;
 use super::DeployOptions;
 use super::cached_state::ScheduleInput;
 use super::stored_state::StoredState;
-use crate::compose::Composer;
 use crate::compose::schedule::Restrictions;
 use crate::compose::sources::Sources;
-use crate::mesh::Mesh;
+use crate::compose::{Composer, with_recorded};
+use crate::mesh::{CheckoutState, Mesh};
 use crate::state::version::Version;
 use crate::store::StoreError;
 use crate::types::{NodeName, ServiceName};
@@ -43,7 +52,7 @@ use crate::types::{NodeName, ServiceName};
 pub(crate) enum Scope {
     #[default]
     Everything,
-    /// Accounts, secrets, the settings outside versions, and the rollbacks of these services.
+    /// Accounts, secrets, and the rollbacks of these services. Without a rollback, also `stopped`.
     KeepVersions { rolled_back: BTreeSet<ServiceName> },
     /// None. The service restarts on the named machines, in their acknowledged releases.
     Restart(ServiceName),
@@ -87,9 +96,8 @@ pub(super) struct Keeping<'a> {
     deployed: Option<Mesh>,
     scope: Scope,
     recovers: bool,
-    absent: Absent,
-    /// The declared services among them.
-    services: BTreeMap<ServiceName, KeptService>,
+    /// Those among them that the mesh of the push has.
+    services: KeptServices,
     /// The services that stay as their machines have acknowledged them. They need not be declared.
     frozen: BTreeSet<ServiceName>,
     refusals: Vec<Refusal>,
@@ -97,25 +105,11 @@ pub(super) struct Keeping<'a> {
     pub with_unreadable_secrets: BTreeSet<ServiceName>,
 }
 
-#[derive(Debug)]
-struct KeptService {
-    /// Stands in for the declared version, so that a rollout, its halt and a rollback all stay as they are.
-    pinned: Option<Arc<Version>>,
-    /// The stored versions that a machine may run.
-    candidates: Vec<Arc<Version>>,
-    /// A machine may run this version too, if its push was killed before it wrote the catalog.
-    in_checkout: Option<Arc<Version>>,
-    /// The version to which the service is returning. A rollback goes on, whatever else is kept.
-    returns_to: Option<Arc<Version>>,
-    /// The machines that had acknowledged the service before the push.
-    holders: BTreeSet<NodeName>,
-}
-
 #[derive(Debug, Default)]
 pub(super) struct KeepingProgress {
     pub restrictions: ScheduleInput<Arc<Restrictions>>,
     /// The reason that a service is frozen although it should only keep its version.
-    obstacles: BTreeMap<(NodeName, ServiceName), String>,
+    obstacles: BTreeMap<(NodeName, ServiceName), Obstacle>,
 }
 
 impl<'a> Keeping<'a> {
@@ -125,7 +119,6 @@ impl<'a> Keeping<'a> {
             deployed: None,
             scope: Scope::Everything,
             recovers: false,
-            absent: Absent::default(),
             services: BTreeMap::new(),
             frozen: BTreeSet::new(),
             refusals: Vec::new(),
@@ -133,34 +126,36 @@ impl<'a> Keeping<'a> {
         }
     }
 
+    /// `inputs` have the checkout, and `mesh` is that without the placements that wait.
     pub fn decide(
         mesh: &'a Mesh,
-        sources: &Arc<dyn Sources>,
-        deploy: &DeployOptions,
+        inputs: &super::Inputs<'_>,
         state: &mut StoredState<'_>,
     ) -> Result<Self, StoreError> {
-        let composer = Composer::new(mesh, Arc::clone(sources));
-        let frozen = frozen_versions::refusals(&composer, mesh, deploy, state)?;
-        if deploy.scope.restarted().is_none() {
-            absent::record_exposures(mesh, state);
-        }
-        let absent = Absent::load(mesh, deploy.recovers, state)?;
+        let deploy = &inputs.deploy;
         let mut keeping = Self {
             scope: deploy.scope.clone(),
             recovers: deploy.recovers,
-            refusals: refusals::find(&composer, &state.world(mesh), (deploy, &absent), frozen),
-            absent,
             ..Self::nothing(mesh)
         };
-        let mut effects = keeping.refusals.iter().map(|refusal| refusal.effect);
-        if keeping.scope.is_everything() && effects.all(|effect| effect == Effect::Delivers) {
-            return Ok(keeping);
+        if deploy.works_from_record() {
+            whole_mesh::keep_all(&mut keeping, inputs, state)?;
+        } else {
+            let composer = Composer::new(mesh, Arc::clone(&inputs.sources));
+            let mut holds = frozen_versions::refusals(&composer, mesh, state)?;
+            holds.extend(rollbacks::refusals(&composer, mesh, state));
+            absent::record_exposures(mesh, state);
+            let absent = Absent::find(mesh, false, state);
+            let world = state.world(mesh);
+            keeping.refusals = refusals::find(&composer, &world, (deploy, &absent), holds);
+            drop(world);
+            if (keeping.refusals.iter()).all(|refusal| refusal.effect == Effect::Delivers) {
+                return Ok(keeping);
+            }
+            selection::hold_refused(&mut keeping, &composer, (deploy, &absent), state)?;
         }
-        let selection = Selection::load(mesh, &composer, sources.as_ref(), state)?;
-        selection.select(&mut keeping);
-        keeping.deployed = Some(deployed_mesh::of(&keeping, state));
-        keeping.with_unreadable_secrets =
-            secrets::unknown(&keeping, &composer, sources.as_ref(), state);
+        let sources = with_recorded(keeping.mesh(), Arc::clone(&inputs.sources));
+        keeping.with_unreadable_secrets = secrets::unknown(&keeping, sources.as_ref(), state);
         Ok(keeping)
     }
 
@@ -173,15 +168,10 @@ impl<'a> Keeping<'a> {
         self.services.contains_key(name) || self.frozen.contains(name)
     }
 
-    /// Whether the push may start a stored version on machines that lack the service.
-    fn brings_back(&self, name: &ServiceName) -> bool {
-        self.recovers || (self.scope.is_everything() && self.absent.contains(name))
-    }
-
     /// Whether no machine may get another version of the service.
     pub fn holds_version(&self, name: &ServiceName) -> bool {
         let kept = self.services.get(name);
-        kept.is_some_and(|kept| kept.returns_to.is_none())
+        kept.is_some_and(|kept| matches!(kept.course, Course::Stays))
     }
 
     pub fn pinned_versions(&self) -> BTreeMap<ServiceName, Arc<Version>> {
@@ -190,4 +180,38 @@ impl<'a> Keeping<'a> {
             .filter_map(|(name, kept)| Some((name.clone(), kept.pinned.clone()?)))
             .collect()
     }
+}
+
+/// Completes the deployed record for the releases of an earlier grid, and records the checkout's holds and removed
+/// machines. The next commit includes the result.
+pub(super) fn open_record(
+    checkout: &Mesh,
+    sources: &Arc<dyn Sources>,
+    deploy: &DeployOptions,
+    state: &mut StoredState<'_>,
+) -> Result<(), StoreError> {
+    let notes = state.with_record(|record, state, store| {
+        adopt(record, (state, store), (checkout, sources), deploy, true)
+    })?;
+    for (node, name, note) in notes {
+        state.machine(&node).set_note(&name, note);
+    }
+    let is_outdated = deploy.checkout == CheckoutState::Outdated;
+    state.with_record(|record, state, _| {
+        record.deployed.acknowledge(&state.fleet);
+        record.deployed.nodes.retain(|name, slot| {
+            let declared = checkout.nodes.get(name);
+            if let Some((node, declared)) = slot.deployed.as_mut().zip(declared)
+                && (declared.hold.is_some() || !is_outdated)
+            {
+                node.hold.clone_from(&declared.hold);
+            }
+            declared.is_some() || is_outdated
+        });
+    });
+    if !state.record.is_provisional {
+        state.edit_health(|health| health.held_versions.clear());
+    }
+    state.save_record();
+    Ok(())
 }

@@ -15,13 +15,13 @@ use crate::types::{Finding, FindingKind, ServiceName, Severity};
 type Rule = fn(&Composer, &World<'_>, &DeployOptions, &Absent) -> Vec<Refusal>;
 
 const RULES: &[Rule] = &[
-    // An incomplete checkout, which the caller has found.
+    // An incomplete checkout or an edit that would lose data, which the caller has found.
     |_, _, deploy, _| deploy.refusals.clone(),
     |_, world, deploy, _| super::first_loads::refusals(world, deploy),
-    |_, world, deploy, _| super::declared_faults::in_versions(world, deploy),
+    |_, world, _, _| super::declared_faults::in_versions(world.mesh),
     |_, world, _, absent| clear_text::find(world, absent),
     |_, world, _, _| open_ports::find(world),
-    |_, world, deploy, absent| shared_redis::shared_queues(world, deploy.recovers, absent),
+    |_, world, _, absent| shared_redis::shared_queues(world, absent),
     |composer, world, _, _| document_root::find(composer, world),
     |_, world, _, absent| open_paths::find(world, absent),
 ];
@@ -33,7 +33,7 @@ pub(crate) fn of_declaration(mesh: &Mesh, sources: Arc<dyn Sources>) -> Vec<Refu
     [
         super::declared_faults::all(mesh),
         clear_text::find(&world, &absent),
-        shared_redis::shared_queues(&world, false, &absent),
+        shared_redis::shared_queues(&world, &absent),
         document_root::find(&Composer::new(mesh, sources), &world),
         open_paths::find(&world, &absent),
     ]
@@ -53,12 +53,14 @@ pub(crate) struct Refusal {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// The service keeps its version, machines and providers, or does not start. Its followers wait, and so do the
-    /// services that share a changed source. Accounts, secrets and the other settings arrive.
+    /// The service keeps its version and its settings, or does not start. Its followers wait, and so do the services
+    /// that share a changed source. Accounts and secrets arrive.
     KeepsVersion,
     /// Likewise, and the services that change on the same machines wait too, as they would after a failure.
     KeepsVersionWithCompanions,
-    /// Nothing of the service changes, also in a rollback. This is for a fault in a setting outside the version.
+    /// Like `KeepsVersion`, but the settings other than its machines and providers arrive.
+    KeepsOnlyVersion,
+    /// Nothing of the service changes, also in a rollback. This is for a fault in a setting of another service or machine.
     Freezes,
     /// The fault is deployed already, so holding anything back would not help.
     Delivers,
@@ -71,38 +73,56 @@ impl Refusal {
     }
 }
 
-/// `frozen` are the refusals that need the versions in the store, which no rule can read.
+/// The refusals of a plain push. `holds` are those of freezes and rollbacks, which need more of the store than a rule has.
 pub(super) fn find(
     composer: &Composer,
     world: &World<'_>,
     (deploy, absent): (&DeployOptions, &Absent),
-    frozen: Vec<Refusal>,
+    holds: Vec<Refusal>,
 ) -> Vec<Refusal> {
-    if deploy.scope.restarted().is_some() {
-        return Vec::new();
-    }
     let mut refusals: Vec<_> = RULES
         .iter()
         .flat_map(|rule| rule(composer, world, deploy, absent))
-        .chain(frozen)
         .collect();
+    // A fault in the checkout's version does not matter while a rollback overrides that version.
     refusals.retain(|refusal| {
-        let Some(service) = world.mesh.services.get(&refusal.service) else {
-            return true;
-        };
-        // The checkout's version is not delivered anyway.
-        let stays_rolled_back = || {
-            let goal = composer.goals(world).get(&service.name);
+        let is_overridden = || {
+            let goal = composer.goals(world).get(&refusal.service);
             goal.is_some_and(|goal| goal.target.id != goal.declared.id)
         };
-        !has_revoked_account(world, service)
-            && match refusal.effect {
-                Effect::Freezes => true,
-                Effect::Delivers => deploy.scope.is_everything() && !deploy.recovers,
-                Effect::KeepsVersion | Effect::KeepsVersionWithCompanions => {
-                    deploy.scope.is_everything() && !stays_rolled_back()
-                }
-            }
+        matches!(refusal.effect, Effect::Freezes | Effect::Delivers)
+            || matches!(refusal.kind, FindingKind::Data | FindingKind::Access)
+            || !is_overridden()
     });
+    refusals.extend(holds);
+    // A revoked service leaves in any case, but the record of its data needs its deployed paths.
+    refusals.retain(|refusal| {
+        let service = world.mesh.services.get(&refusal.service);
+        (refusal.kind == FindingKind::Data && refusal.message.is_empty())
+            || !service.is_some_and(|service| has_revoked_account(world, service))
+    });
+    refusals
+}
+
+/// The refusals of a push that works from the deployed record. Only its machines and routes can expose anything new.
+pub(super) fn of_record(
+    world: &World<'_>,
+    deploy: &DeployOptions,
+    absent: &Absent,
+) -> Vec<Refusal> {
+    if !deploy.takes_network() {
+        return Vec::new();
+    }
+    let mut refusals = super::first_loads::refusals(world, deploy);
+    refusals.extend(clear_text::find(world, absent));
+    refusals.extend(open_paths::find(world, absent));
+    refusals.retain(|refusal| {
+        let service = world.mesh.services.get(&refusal.service);
+        refusal.effect != Effect::Delivers
+            && !service.is_some_and(|service| has_revoked_account(world, service))
+    });
+    for refusal in &mut refusals {
+        refusal.effect = Effect::Freezes;
+    }
     refusals
 }

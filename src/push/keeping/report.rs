@@ -5,23 +5,19 @@ use std::sync::Arc;
 
 use jiff::civil::Date;
 
-use super::absent::has_later_account;
-use super::refusals::Effect;
-use super::{Keeping, KeepingProgress, Scope};
+use super::{Keeping, KeepingProgress};
 use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
-use crate::mesh::Service;
 use crate::push::PushOptions;
 use crate::push::report::Report;
 use crate::push::report::problems::{OpenProblem, ProblemKind};
 use crate::push::survey::survey;
-use crate::state::edits::Edit;
 use crate::store::State;
 use crate::types::text::short_list;
 use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
 
 impl Keeping<'_> {
-    /// The refusals, and the frozen services that need another account.
+    /// The refusals, and the frozen services that need another account, secret or version.
     pub fn faults(
         &self,
         progress: &KeepingProgress,
@@ -29,16 +25,11 @@ impl Keeping<'_> {
         today: Date,
     ) -> Vec<Finding> {
         // This push may have found them, or their end.
-        let shared = super::shared_redis::shared_servers(world);
-        let refusals = self
-            .refusals
-            .iter()
-            .chain(shared.iter().filter(|_| !self.recovers))
-            .filter(|refusal| {
-                self.scope.is_everything()
-                    || (refusal.effect == Effect::Freezes
-                        && self.scope.rolls_back(&refusal.service))
-            });
+        let mut shared = Vec::new();
+        if self.scope.is_everything() && !self.recovers {
+            shared = super::shared_redis::shared_servers(world);
+        }
+        let refusals = self.refusals.iter().chain(&shared);
         let refusals = refusals.filter(|refusal| !refusal.message.is_empty());
         let mut faults: Vec<_> = refusals.map(|refusal| refusal.finding()).collect();
         for ((node, name), obstacle) in &progress.obstacles {
@@ -46,43 +37,54 @@ impl Keeping<'_> {
             if declared.is_some_and(|node| node.hold_in_force(today).is_some()) {
                 continue;
             }
-            let held = world.machine(node).holds(name).into_iter();
-            for (provider, bound) in held.flat_map(|held| &held.bindings) {
+            let (held, cause) = (world.machine(node).holds(name), &obstacle.cause);
+            let mut missed = Vec::new();
+            for (provider, bound) in held.iter().flat_map(|held| &held.bindings) {
                 let provision = world.provisions.get(provider, name);
                 if provision.is_some_and(|one| one.newest().generation != bound.generation) {
-                    let text = format!(
-                        "{name} on {node} cannot take its new account on {provider}: {obstacle}"
-                    );
-                    let fault = FindingKind::Access.with(Severity::Fault, text);
-                    faults.push(fault.of(name).on(node));
+                    missed.push(format!("take its new account on {provider}"));
                 }
             }
+            let secrets = obstacle.secrets.iter();
+            missed.extend(secrets.map(|secret| format!("take the current value of {secret}")));
+            let is_refused = self.refusals.iter().any(|one| one.service == *name);
+            if self.scope.rolls_back(name) && !is_refused {
+                missed.push("be rolled back".to_owned());
+            } else if held.is_none() && !is_refused && world.mesh.services.contains_key(name) {
+                missed.push("start".to_owned());
+            }
+            faults.extend(missed.into_iter().map(|missed| {
+                let text = format!("{name} on {node} cannot {missed}: {cause}");
+                let fault = FindingKind::Access.with(Severity::Fault, text);
+                fault.of(name).on(node)
+            }));
         }
-        faults.extend(self.unstarted(world));
         faults
     }
 
-    /// A fault for each service that `--keep-versions` leaves out although its account was issued again.
-    fn unstarted(&self, world: &World<'_>) -> impl Iterator<Item = Finding> {
-        let services = self.declared.services.values().filter(|service| {
-            self.absent.contains(&service.name)
-                && self.scope == Scope::keep_versions()
-                && has_later_account(service, world.provisions)
-        });
-        services.map(|Service { name, .. }| {
-            let text = format!(
-                "{name} cannot take its new account: no machine has it, and `--keep-versions` adds no service"
-            );
-            let fault = FindingKind::Access.with(Severity::Fault, text).of(name);
-            fault.with_remedy("`grid push --behind` starts it".to_owned())
+    /// The hint for a machine that does not answer at its deployed address, if the checkout has another.
+    pub fn address_hint(&self, node: &NodeName) -> Option<String> {
+        let (deployed, declared) = (self.mesh().nodes.get(node)?, self.declared.nodes.get(node)?);
+        (deployed.host() != declared.host()).then(|| {
+            format!(
+                "this checkout has {node} at {}; if it has moved there, run `grid push --keep-versions --network`",
+                declared.host()
+            )
         })
+    }
+
+    /// The note on the checkout's settings that the push has left out.
+    pub fn left_out(&self) -> Option<Finding> {
+        let is_whole = self.mesh().recorded.is_whole_mesh && self.scope.restarted().is_none();
+        is_whole.then(|| super::left_out::note(self.declared, self.mesh()))?
     }
 
     /// A warning for each service that would have got any new value of a secret, had it not been frozen.
     pub fn warnings(&self, progress: &KeepingProgress) -> Vec<Finding> {
         let frozen = progress.obstacles.iter();
         let by_service: BTreeMap<_, _> = frozen
-            .map(|((_, name), obstacle)| (name, obstacle))
+            .filter(|(_, obstacle)| obstacle.secrets.is_empty())
+            .map(|((_, name), obstacle)| (name, &obstacle.cause))
             .collect();
         let services = by_service.into_iter().filter(|(name, _)| {
             self.services.contains_key(*name) && self.with_unreadable_secrets.contains(*name)
@@ -116,7 +118,7 @@ impl Keeping<'_> {
 
     /// Whether `problem` concerns a change that the push was to deliver.
     pub fn answers_for(&self, problem: &OpenProblem, report: &Report) -> bool {
-        if self.scope.is_everything() {
+        if self.scope.is_everything() && !self.recovers {
             return true;
         }
         match (problem.kind, &problem.service) {
@@ -132,23 +134,6 @@ impl Keeping<'_> {
         }
     }
 
-    /// Whether the push is complete although an edit of `service` waits: it keeps versions, or has recovered the service.
-    pub fn may_leave_edit(&self, service: Option<&ServiceName>, world: &World<'_>) -> bool {
-        !self.scope.is_everything()
-            || (self.recovers && service.is_some_and(|name| self.runs_everywhere(name, world)))
-    }
-
-    /// A machine that waits for the files of another is missing from the declaration, and may be a lost one.
-    fn runs_everywhere(&self, name: &ServiceName, world: &World<'_>) -> bool {
-        let mut records = world.deployments.data.edits.iter();
-        let services = self.declared.services.get(name).into_iter();
-        let mut nodes = services.flat_map(|service| &service.nodes);
-        nodes.all(|node| world.machine(node).holds(name).is_some())
-            && !records.any(|one| {
-                one.service == *name && one.waits() && matches!(one.edit, Edit::Machine { .. })
-            })
-    }
-
     /// The machines that a plain push would change, apart from those that the report names already.
     pub fn left_behind(
         &self,
@@ -156,7 +141,7 @@ impl Keeping<'_> {
         state: &State,
         report: &Report,
     ) -> BTreeSet<NodeName> {
-        if self.scope.is_everything() || self.scope.maintained_route().is_some() {
+        if !self.mesh().recorded.is_whole_mesh || self.scope.maintained_route().is_some() {
             return BTreeSet::new();
         }
         let composer = Composer::new(self.declared, Arc::clone(sources));

@@ -3,32 +3,46 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Keeping, KeptService};
+use super::kept_service::{Course, KeptService};
+use super::{Keeping, Scope};
 use crate::compose::rules::rollouts::missing_provider;
 use crate::compose::schedule::{Restriction, Restrictions};
-use crate::compose::sources::Sources;
 use crate::delivery::{Failure, StepKind, failure};
-use crate::mesh::{FileContent, SITE_SERVICE, Service};
+use crate::mesh::{CheckoutState, FileContent, SITE_SERVICE, SecretSource, Service};
 use crate::provision::Provision;
+use crate::push::deployed::notes::CurrentSecrets;
 use crate::push::failures::Problem;
 use crate::push::isolation::changes::Comparison;
 use crate::push::run::Run;
-use crate::state::manifest::ServiceManifest;
+use crate::push::versions::{Record, Versions};
+use crate::state::notes::Note;
+use crate::state::version::Version;
+use crate::store::StoreError;
 use crate::types::text::short_list;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{NodeName, SecretName, ServiceName};
 
 const UNKNOWN_VERSION: &str =
     "the store does not have its deployed version; push it without `--keep-versions`";
 
+/// The reason that a service is frozen although it should only keep its version.
+#[derive(Debug)]
+pub(super) struct Obstacle {
+    pub cause: String,
+    /// The secrets whose current value the service therefore does not get.
+    pub secrets: Vec<SecretName>,
+}
+
 impl Run<'_> {
     /// Follows the settling, which may find that a machine has another release.
-    pub fn keep_versions(&mut self) {
+    pub fn keep_versions(&mut self) -> Result<(), StoreError> {
         let (keeping, mesh) = (self.inputs.keeping, self.inputs.mesh);
+        let changed =
+            (self.state).with_record(|record, state, _| record.deployed.acknowledge(&state.fleet));
         if keeping.deployed.is_none() {
-            return;
+            return Ok(());
         }
         if keeping.scope.restarted().is_none() {
-            self.restrict_kept_services();
+            self.restrict_kept_services(&changed)?;
             self.refuse_take_over();
         }
         for (name, kept) in &keeping.services {
@@ -46,6 +60,7 @@ impl Run<'_> {
                 }
             }
         }
+        Ok(())
     }
 
     /// A service that another store deployed cannot be kept. Replacing that store's other releases would close its accounts.
@@ -102,25 +117,45 @@ impl Run<'_> {
         })
     }
 
-    fn restrict_kept_services(&mut self) {
-        let (keeping, mesh) = (self.inputs.keeping, self.inputs.mesh);
+    /// The entries of `changed` have arrived with an interrupted push, of which the mesh of this one knows nothing.
+    fn restrict_kept_services(
+        &mut self,
+        changed: &BTreeSet<ServiceName>,
+    ) -> Result<(), StoreError> {
+        let (inputs, mesh) = (self.inputs, self.inputs.mesh);
+        let instances = self.state.record.deployed.instances.iter();
+        let notes = instances.filter(|(name, _)| inputs.keeping.keeps(name));
+        let notes = notes.flat_map(|(_, notes)| notes.values());
+        let ids = notes.filter_map(|note| note.version).collect();
+        let versions = self.state.versions(ids)?;
+
         let (world, mut restrictions) = (self.state.world(mesh), Restrictions::new());
         for node in mesh.nodes.keys() {
             let machine = Machine {
-                keeping,
+                keeping: inputs.keeping,
+                checkout: inputs.deploy.checkout,
                 comparison: Comparison {
-                    composer: &self.inputs.composer,
+                    composer: &inputs.composer,
                     world: &world,
                     node,
                 },
+                secrets: CurrentSecrets {
+                    mesh,
+                    state: &self.state,
+                    sources: inputs.sources.as_ref(),
+                },
+                record: &self.state.record,
+                versions: &versions,
+                changed,
             };
             let mut names: BTreeSet<_> = world.machine(node).declarable().collect();
             names.extend(world.services_on(node).map(|service| &service.name));
             let services = restrictions.entry(node.clone()).or_default();
-            for name in names.into_iter().filter(|name| keeping.keeps(name)) {
-                let restriction = machine.restriction(name).unwrap_or_else(|obstacle| {
+            for name in names.into_iter().filter(|name| inputs.keeping.keeps(name)) {
+                let restriction = machine.restriction(name).unwrap_or_else(|cause| {
+                    let secrets = machine.changed_secrets(name);
                     let obstacles = &mut self.progress.keeping.obstacles;
-                    obstacles.insert((node.clone(), name.clone()), obstacle);
+                    obstacles.insert((node.clone(), name.clone()), Obstacle { cause, secrets });
                     Some(Restriction::Frozen)
                 });
                 services.extend(restriction.map(|restriction| (name.clone(), restriction)));
@@ -128,127 +163,171 @@ impl Run<'_> {
             // Without `[signals]`, an ordinary service may have this name.
             if let Ok(site) = ServiceName::new(SITE_SERVICE)
                 && !mesh.services.contains_key(&site)
-                && machine.freezes_site(&site, self.inputs.sources.as_ref())
+                && machine.freezes_site(&site)
             {
                 services.insert(site, Restriction::Frozen);
             }
         }
         drop(world);
         *self.progress.keeping.restrictions.edit(&mut self.state) = Arc::new(restrictions);
+        Ok(())
     }
 }
 
 struct Machine<'a> {
     keeping: &'a Keeping<'a>,
+    checkout: CheckoutState,
     comparison: Comparison<'a>,
+    secrets: CurrentSecrets<'a>,
+    record: &'a Record,
+    versions: &'a Versions,
+    changed: &'a BTreeSet<ServiceName>,
 }
 
 impl Machine<'_> {
     /// An error is the reason for which the service must be frozen.
     fn restriction(&self, name: &ServiceName) -> Result<Option<Restriction>, String> {
-        let Comparison { world, node, .. } = self.comparison;
-        let machine = world.machine(node);
-        if self.keeping.scope.rolls_back(name) && !self.keeping.frozen.contains(name)
-            || machine
-                .holds(name)
-                .is_some_and(|held| self.is_revoked(name, held))
-        {
+        let (Comparison { world, node, .. }, keeping) = (self.comparison, self.keeping);
+        if self.is_revoked(name) {
             return Ok(None);
         }
         let service = world.mesh.services.get(name);
-        let Some((service, kept)) = service.zip(self.keeping.services.get(name)) else {
-            return Err("this checkout does not declare it".to_owned());
+        let Some((service, kept)) = service.zip(keeping.services.get(name)) else {
+            return Err("the store does not have its deployed settings".to_owned());
         };
-        if self.keeping.frozen.contains(name) {
+        if keeping.frozen.contains(name) {
             return Err("its change is refused".to_owned());
         }
         if !service.nodes.contains(node) {
             let is_retained = world.handovers().has_extra_route(name, node);
             return Ok((!is_retained).then_some(Restriction::Frozen));
         }
-        let deployment = world.deployments.services.get(name);
-        match machine.holds_composed(name) {
-            Some(held) => self.of_running(service, kept, held),
-            None if machine.holds(name).is_some() => Err("another store deployed it".to_owned()),
-            // The machine was reinstalled.
-            None if kept.holders.contains(node) && kept.returns_to.is_some() => Ok(None),
-            // Rule 6 gives the pinned version its marker, without which its rollout counts as unfinished.
-            None if self.keeping.brings_back(name)
-                && deployment.is_some_and(|one| one.stable == Some(one.target)) =>
-            {
-                Ok(None)
-            }
-            None => {
-                let mut stored = kept.candidates.iter().rev();
-                let stable = deployment.map(|one| one.stable);
-                let id = stable.unwrap_or(kept.pinned.as_ref().map(|version| version.id));
-                let version = stored.find(|version| Some(version.id) == id);
-                // The first push of a recovery has forgotten the lost releases.
-                let version = version
-                    .filter(|_| self.keeping.brings_back(name) || kept.holders.contains(node))
-                    .cloned();
-                Ok(Some(
-                    version.map_or(Restriction::Frozen, Restriction::HeldVersion),
-                ))
-            }
+        self.require_delivered_secrets(name)?;
+        if keeping.scope.rolls_back(name) {
+            return Ok(None);
         }
+        if self.changed.contains(name) {
+            return Err("an interrupted push has changed it; repeat this command".to_owned());
+        }
+        let machine = world.machine(node);
+        if machine.holds_composed(name).is_some() {
+            self.of_running(service, kept)
+        } else if machine.holds(name).is_some() {
+            Err("another store deployed it".to_owned())
+        } else {
+            self.of_absent(name, kept)
+        }
+    }
+
+    fn note(&self, name: &ServiceName) -> Option<&Note> {
+        let instances = self.record.deployed.instances.get(name)?;
+        instances.get(self.comparison.node)
+    }
+
+    fn noted_version(&self, name: &ServiceName) -> Option<&Arc<Version>> {
+        self.versions.get(&self.note(name)?.version?)
     }
 
     fn of_running(
         &self,
         service: &Service,
         kept: &KeptService,
-        held: &ServiceManifest,
     ) -> Result<Option<Restriction>, String> {
         let Comparison {
             composer,
             world,
             node,
         } = self.comparison;
-        let stored = world.deployments.services.get(&service.name);
+        let name = &service.name;
+        if self.record.guessed.contains_key(name) {
+            return Err(
+                "this checkout does not have its deployed settings, which the store lacks too"
+                    .to_owned(),
+            );
+        }
+        let version = match &kept.course {
+            Course::Resumes => return Ok(None),
+            Course::Returns(version) => version,
+            Course::Stays => self.noted_version(name).ok_or(UNKNOWN_VERSION)?,
+        };
+        let stored = world.deployments.services.get(name);
         if stored.is_some_and(|stored| stored.migrates_on.is_some()) {
             return Err("its migration must run again first".to_owned());
         }
-        let running = || {
-            let declared = kept.in_checkout.as_ref();
-            self.comparison
-                .running(service, held, declared, &kept.candidates)
-        };
-        let version = kept.returns_to.clone().or_else(running);
-        let version = version.ok_or(UNKNOWN_VERSION)?;
-        // The checkout's version may match the files, and still lack a provider.
-        let mut bound = held.bindings.keys().filter(|_| kept.returns_to.is_none());
-        let unbound = bound.find(|provider| !service.consumes.contains_key(*provider));
-        if let Some(provider) = missing_provider(&version, service).or(unbound) {
+        if let Some(provider) = missing_provider(version, service) {
             return Err(format!(
                 "its deployed version needs {provider} in `consumes`"
             ));
         }
-        let rendered = composer.with_acknowledged_accounts(world, node, service, &version);
-        let rendered = rendered.map_err(|error| format!("{error}; {}", error.remedy()))?;
-        if kept.returns_to.is_some() {
-            return Ok(None);
-        }
-        // A killed push may have delivered a version that only adds files to the one in the catalog.
-        let [held, rendered] = [held, &rendered].map(|manifest| own_paths(&service.name, manifest));
-        if !held.is_subset(&rendered) {
-            return Err(UNKNOWN_VERSION.to_owned());
-        }
-        Ok(Some(Restriction::HeldVersion(version)))
-    }
-
-    fn is_revoked(&self, name: &ServiceName, held: &ServiceManifest) -> bool {
-        let provisions = self.comparison.world.provisions;
-        let mut providers = held.bindings.keys();
-        providers.any(|provider| {
-            provisions
-                .get(provider, name)
-                .is_some_and(Provision::is_revoked)
+        let rendered = composer.with_acknowledged_accounts(world, node, service, version);
+        rendered.map_err(|error| format!("{error}; {}", error.remedy()))?;
+        Ok(match kept.course {
+            Course::Stays => Some(Restriction::HeldVersion(Arc::clone(version))),
+            Course::Returns(_) | Course::Resumes => None,
         })
     }
 
-    /// The store keeps no versions of the site daemon, so it stays as it is if its program would change.
-    fn freezes_site(&self, site: &ServiceName, sources: &dyn Sources) -> bool {
+    /// The service was revoked, or its machine was reinstalled or replaced.
+    fn of_absent(
+        &self,
+        name: &ServiceName,
+        kept: &KeptService,
+    ) -> Result<Option<Restriction>, String> {
+        // Its only send there has not arrived.
+        if self.note(name).is_none() && !self.keeping.recovers {
+            return Ok(Some(Restriction::Frozen));
+        }
+        if !matches!(kept.course, Course::Stays) {
+            return Ok(None);
+        }
+        let version = self.noted_version(name).or(kept.deployed.last());
+        let version = Arc::clone(version.ok_or(UNKNOWN_VERSION)?);
+        Ok(Some(Restriction::HeldVersion(version)))
+    }
+
+    /// An outdated checkout may have the former value of a secret, which must not return.
+    fn require_delivered_secrets(&self, name: &ServiceName) -> Result<(), String> {
+        if self.checkout != CheckoutState::Outdated {
+            return Ok(());
+        }
+        let sources = &self.secrets.mesh.secrets;
+        let mut noted = self.note(name).into_iter().flat_map(|note| &note.secrets);
+        let other = noted.find(|(secret, digest)| {
+            sources.get(*secret).is_some_and(SecretSource::is_local)
+                && (self.secrets.current(secret)).is_some_and(|current| Some(current) != **digest)
+        });
+        other.map_or(Ok(()), |(secret, _)| {
+            Err(format!(
+                "this checkout is outdated, and its value of {secret} is not the deployed one; update the checkout"
+            ))
+        })
+    }
+
+    /// Only `--keep-versions` promises a secret whose deployed value is unknown.
+    fn changed_secrets(&self, name: &ServiceName) -> Vec<SecretName> {
+        let counts_unknown = self.keeping.scope == Scope::keep_versions();
+        let noted = self.note(name).into_iter().flat_map(|note| &note.secrets);
+        let changed = noted.filter(|(secret, digest)| {
+            (digest.is_some() || counts_unknown)
+                && (self.secrets.current(secret)).is_some_and(|current| Some(current) != **digest)
+        });
+        changed.map(|(secret, _)| secret.clone()).collect()
+    }
+
+    fn is_revoked(&self, name: &ServiceName) -> bool {
+        let Comparison { world, node, .. } = self.comparison;
+        let held = world.machine(node).holds(name).into_iter();
+        let declared = world.mesh.services.get(name).into_iter();
+        let mut providers = (held.flat_map(|held| held.bindings.keys()))
+            .chain(declared.flat_map(|service| service.consumes.keys()));
+        providers.any(|provider| {
+            let account = world.provisions.get(provider, name);
+            account.is_some_and(Provision::is_revoked)
+        })
+    }
+
+    /// The store keeps no versions of the site daemon, so it stays as it is if its program or a password may change.
+    fn freezes_site(&self, site: &ServiceName) -> bool {
         let Comparison { world, node, .. } = self.comparison;
         if self.keeping.scope.is_everything() {
             return self.keeping.frozen.contains(site);
@@ -258,22 +337,15 @@ impl Machine<'_> {
             return held.is_some() || signals.is_some();
         };
         let digests = held.files.digests();
-        signals.files.iter().any(|file| match &file.content {
-            FileContent::Source(path) => !sources
-                .file(path)
+        let has_other_program = signals.files.iter().any(|file| match &file.content {
+            FileContent::Source(path) => !(self.secrets.sources.file(path))
                 .is_ok_and(|source| digests.contains(&source.digest)),
             FileContent::Template(_) | FileContent::Inline(_) => false,
-        })
+        });
+        let scraped = world.services_on(node).flat_map(|one| &one.signals);
+        let mut sources = (scraped.flat_map(|signals| &signals.options.auth))
+            .filter_map(|auth| world.mesh.secrets.get(auth.secret()));
+        has_other_program
+            || (self.checkout == CheckoutState::Outdated && sources.any(SecretSource::is_local))
     }
-}
-
-/// The paths of a service's declared files.
-fn own_paths(name: &ServiceName, manifest: &ServiceManifest) -> BTreeSet<String> {
-    let directory = format!("services/{name}/");
-    let paths = manifest.files.iter();
-    let paths = paths.filter_map(|file| file.path.as_str().strip_prefix(&directory));
-    paths
-        .filter(|path| !crate::compose::parts::is_generated(name, path))
-        .map(str::to_owned)
-        .collect()
 }

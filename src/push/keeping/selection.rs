@@ -1,147 +1,156 @@
-//! Chooses the services that keep their version, and finds those versions in the store.
+//! Chooses the services that a plain push holds back, and puts their deployed entries in place of the declared ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::Keeping;
+use super::absent::Absent;
+use super::deployed_mesh::{add_entry, add_secrets, drop_dangling_names};
+use super::kept_service::{self, KeptServices};
+use super::placement::{Layout, place};
 use super::refusals::{Effect, Refusal};
-use super::secrets::reads_unreadable_secret;
-use super::{Keeping, KeptService, Scope};
 use crate::compose::replacements::domains::route_of;
 use crate::compose::rules::leaders::{Inputs, inputs};
-use crate::compose::rules::rollouts::has_files_of;
-use crate::compose::sources::Sources;
 use crate::compose::{Composer, replacements};
+use crate::data::edits::add_dropped_paths;
 use crate::mesh::{Mesh, Service};
+use crate::push::DeployOptions;
 use crate::push::stored_state::StoredState;
-use crate::push::versions::Catalog;
-use crate::state::deployment::Deployment;
-use crate::state::manifest::ServiceManifest;
 use crate::state::version::Version;
-use crate::store::{State, StoreError};
-use crate::types::{Digest, FindingKind, NodeName, ServiceName};
+use crate::store::StoreError;
+use crate::types::{FindingKind, ServiceName};
 
-pub(super) struct Selection<'a> {
-    mesh: &'a Mesh,
-    sources: &'a dyn Sources,
-    state: &'a State,
-    catalog: Catalog,
-    /// Every declared service, as it would be kept.
-    services: BTreeMap<ServiceName, KeptService>,
+pub(super) fn hold_refused(
+    keeping: &mut Keeping<'_>,
+    composer: &Composer,
+    (deploy, absent): (&DeployOptions, &Absent),
+    state: &mut StoredState<'_>,
+) -> Result<(), StoreError> {
+    let (declared, catalog) = (keeping.declared, state.catalog()?);
+    let recorded = state.record.entries().map(|entry| &entry.service.name);
+    let names: BTreeSet<_> = recorded.chain(declared.services.keys()).cloned().collect();
+    let services = kept_service::load(names.iter(), state, &catalog, deploy)?;
+    let versions = declared.services.iter().filter_map(|(name, service)| {
+        let stored = state.deployments.services.get(name);
+        let declaration = (declared, &state.deployments.images);
+        Some((
+            name,
+            composer.versions.get(declaration, service, stored).ok()?,
+        ))
+    });
+    let selection = Selection {
+        mesh: declared,
+        state,
+        in_checkout: versions.collect(),
+        services,
+    };
+    let waiting = selection.waiting(&keeping.refusals);
+    keeping.refusals.extend(waiting);
+    let names = selection.refused(&keeping.refusals);
+
+    let (mut mesh, mut kept) = (declared.clone(), selection.services);
+    let layout = Layout::new(declared, state, &state.record);
+    for name in &names {
+        let refusals = keeping
+            .refusals
+            .iter()
+            .filter(|one| one.effect != Effect::Delivers);
+        let mut own = refusals
+            .filter(|one| one.service == *name || route_of(&one.service).as_ref() == Some(name));
+        let holds_only_version = own.clone().next().is_some()
+            && own
+                .clone()
+                .all(|one| one.effect == Effect::KeepsOnlyVersion);
+        // A new address may be the reason of the refusal.
+        let may_return = absent.contains(name) || own.all(|one| one.kind != FindingKind::Access);
+        hold(&mut mesh, name, holds_only_version, state);
+        if let Some(service) = mesh.services.get_mut(name) {
+            let nodes = if may_return {
+                layout.machines(service)
+            } else {
+                layout.running(service)
+            };
+            place(service, nodes, &layout);
+        }
+    }
+    add_secrets(&mut mesh, &state.record);
+    drop_dangling_names(&mut mesh);
+    layout.find_local_balancers(&mut mesh, &Vec::from_iter(names.iter().cloned()));
+
+    kept.retain(|name, _| names.contains(name) && mesh.services.contains_key(name));
+    kept_service::drop_unused_providers(&mut mesh, &kept, state);
+    let frozen = keeping
+        .refusals
+        .iter()
+        .filter(|one| one.effect == Effect::Freezes);
+    keeping.frozen = frozen.map(|refusal| refusal.service.clone()).collect();
+    (keeping.frozen).extend(names.into_iter().filter(|name| !kept.contains_key(name)));
+    (keeping.services, keeping.deployed) = (kept, Some(mesh));
+    Ok(())
 }
 
-impl<'a> Selection<'a> {
-    pub fn load(
-        mesh: &'a Mesh,
-        composer: &Composer,
-        sources: &'a dyn Sources,
-        state: &'a mut StoredState<'_>,
-    ) -> Result<Self, StoreError> {
-        let catalog = state.catalog()?;
-        let names = mesh.services.keys();
-        let likely = names.flat_map(|name| catalog.possibly_running(name));
-        let likely = shared(Catalog::versions(state.store, likely)?);
-        let mut services = BTreeMap::new();
-        for (name, service) in &mesh.services {
-            let entries = catalog.possibly_running(name);
-            let mut candidates: Vec<_> = entries
-                .filter_map(|entry| likely.get(&entry.id).cloned())
-                .collect();
-            let is_unknown = |held| !candidates.iter().any(|version| has_files_of(held, version));
-            if instances(state, name).any(|(_, held)| is_unknown(held)) {
-                let all = shared(Catalog::versions(state.store, catalog.entries(name))?);
-                let entries = catalog.entries(name).iter();
-                candidates = entries
-                    .filter_map(|entry| all.get(&entry.id).cloned())
-                    .collect();
-            }
-            services.insert(
-                name.clone(),
-                kept(composer, mesh, state, service, candidates),
-            );
+/// A held service takes only additions to `stopped`. A service without an entry is new, and gets no machine.
+fn hold(mesh: &mut Mesh, name: &ServiceName, holds_only_version: bool, state: &StoredState<'_>) {
+    let (entry, declared) = (state.record.entry(name), mesh.services.get(name).cloned());
+    let stopped = declared.iter().chain(entry.map(|entry| &entry.service));
+    let stopped = stopped.flat_map(|one| one.stopped.clone()).collect();
+    match (entry, mesh.services.get_mut(name)) {
+        (Some(entry), Some(service)) if holds_only_version => {
+            // Routes and firewalls read these settings too.
+            service.application = entry.service.application.clone();
+            // The version may yet write to a path that is empty now.
+            let edits = state.deployments.data.edits.iter();
+            add_dropped_paths(mesh, edits.filter(|record| record.service == *name));
         }
-        Ok(Self {
-            mesh,
-            sources,
-            state,
-            catalog,
-            services,
-        })
+        (Some(entry), _) => add_entry(mesh, entry),
+        (None, _) => {}
     }
-
-    pub fn select(mut self, keeping: &mut Keeping<'_>) {
-        let mut names = match &keeping.scope {
-            Scope::Everything => {
-                let waiting = self.waiting(&keeping.refusals);
-                keeping.refusals.extend(waiting);
-                self.refused(&keeping.refusals)
-            }
-            Scope::KeepVersions { rolled_back } => &self.all() - &self.released(rolled_back),
-            Scope::Restart(_) | Scope::Maintenance(_) => self.all(),
-        };
-        for refusal in &keeping.refusals {
-            if refusal.effect == Effect::Freezes {
-                names.insert(refusal.service.clone());
-                keeping.frozen.insert(refusal.service.clone());
-            }
-        }
-        for name in names {
-            let Some(mut kept) = self.services.remove(&name) else {
-                keeping.frozen.insert(name);
-                continue;
-            };
-            if keeping.scope.rolls_back(&name) {
-                let stored = self.state.deployments.services.get(&name);
-                kept.returns_to = stored
-                    .and_then(|stored| stored.versions.get(&stored.target))
-                    .cloned();
-            } else if keeping.scope.restarted().is_some() {
-                kept.returns_to = None;
-            } else if keeping.brings_back(&name)
-                && kept.holders.is_empty()
-                && !self.state.deployments.services.contains_key(&name)
-            {
-                // No machine is left to tell the version that ran.
-                kept.pinned = kept.candidates.last().cloned().or(kept.pinned);
-            }
-            keeping.services.insert(name, kept);
-        }
+    if let Some(service) = mesh.services.get_mut(name) {
+        (service.stopped, service.image_source) = (stopped, None);
     }
+}
 
-    /// The declared services, and those that a push would remove from a machine or from the store.
-    fn all(&self) -> BTreeSet<ServiceName> {
-        let machines = self.state.fleet.values();
-        let deployed = machines.flat_map(|machine| machine.declarable());
-        let stored = self.state.deployments.services.keys();
-        let stored = stored.chain(self.catalog.services());
-        deployed
-            .chain(stored)
-            .chain(self.services.keys())
-            .cloned()
-            .collect()
-    }
+struct Selection<'a, 's> {
+    mesh: &'a Mesh,
+    state: &'a StoredState<'s>,
+    in_checkout: BTreeMap<&'a ServiceName, Arc<Version>>,
+    /// Every service, as it would be kept.
+    services: KeptServices,
+}
 
-    /// The refused services with their routes, and the services that they were to replace.
+impl Selection<'_, '_> {
+    /// The refused services with their routes, those that they were to replace, and the removed providers that they need.
     fn refused(&self, refusals: &[Refusal]) -> BTreeSet<ServiceName> {
         let records = &self.state.deployments.data;
         let successions = replacements::track(self.mesh, &self.state.fleet, records).successions;
-        let mut names = BTreeSet::new();
+        let (mut names, mut pending) = (BTreeSet::new(), Vec::new());
         for refusal in refusals.iter().filter(|one| one.effect != Effect::Delivers) {
             let succession = successions.get(&refusal.service).into_iter();
-            names.extend(succession.flat_map(|found| found.predecessors.iter().cloned()));
-            names.insert(refusal.service.clone());
+            pending.extend(succession.flat_map(|found| &found.predecessors));
+            pending.push(&refusal.service);
         }
-        self.with_routes(names)
+        let is_removed = |provider: &&ServiceName| {
+            let declared = self.mesh.services.get(*provider);
+            declared.is_none_or(|one| one.provides.is_none() || one.nodes.is_empty())
+        };
+        while let Some(name) = pending.pop() {
+            if names.insert(name.clone()) {
+                let consumed = self.deployed(name).into_iter();
+                pending.extend(
+                    consumed
+                        .flat_map(|one| one.consumes.keys())
+                        .filter(is_removed),
+                );
+            }
+        }
+        with_routes(self.mesh, names)
     }
 
-    fn with_routes(&self, mut names: BTreeSet<ServiceName>) -> BTreeSet<ServiceName> {
-        let routes = names.iter().filter_map(route_of).filter(|route| {
-            self.mesh.route(route).is_some() || !self.mesh.services.contains_key(route)
-        });
-        names.extend(routes.collect::<Vec<_>>());
-        names
+    fn deployed(&self, name: &ServiceName) -> Option<&Service> {
+        Some(&self.state.record.entry(name)?.service)
     }
 
-    /// A refusal for each service whose new version may need that of a refused one.
+    /// A refusal for each service whose change may need that of a refused one.
     fn waiting(&self, refusals: &[Refusal]) -> Vec<Refusal> {
         let mut all: Vec<_> = refusals.to_vec();
         all.retain(|refusal| refusal.effect != Effect::Delivers);
@@ -167,15 +176,21 @@ impl<'a> Selection<'a> {
 
     fn cause_to_wait(&self, service: &Service, refusal: &Refusal) -> Option<String> {
         let (name, other) = (&service.name, &refusal.service);
-        let (own, refused) = (self.services.get(name)?, self.services.get(other)?);
-        let is_unassigned = service.nodes.is_empty();
-        if is_unassigned || service.route.is_some() || !own.changes() || !refused.changes() {
+        if service.nodes.is_empty() || service.route.is_some() {
             return None;
         }
-        let changed = refused.changed_inputs();
+        if refusal.effect != Effect::KeepsOnlyVersion
+            && let Some(claim) = self.conflict(service, other)
+        {
+            return Some(format!("{other} still has {claim}"));
+        }
+        if !self.changes(name) || !self.changes(other) {
+            return None;
+        }
+        let (refused, changed) = (self.services.get(other)?, self.changed_inputs(other));
         if self.mesh.leaders(name).any(|leader| leader == other) {
             Some(format!("it follows {other}"))
-        } else if !changed.is_disjoint(&own.changed_inputs()) {
+        } else if !changed.is_disjoint(&self.changed_inputs(name)) {
             Some(format!("it shares a changed source with {other}"))
         } else {
             // Absent and stray files are no change on which another service could depend.
@@ -188,103 +203,51 @@ impl<'a> Selection<'a> {
         }
     }
 
-    /// The services that only waited with a failed version of `rolled_back`, and that the checkout declares as tried.
-    fn released(&self, rolled_back: &BTreeSet<ServiceName>) -> BTreeSet<ServiceName> {
-        let machines = self.state.deployments.health.failed_changes.values();
-        let failed = machines.flatten();
-        let companions = failed
-            .filter(|(name, _)| rolled_back.contains(*name))
-            .flat_map(|(_, failed)| &failed.companions)
-            .filter(|name| !rolled_back.contains(*name) && self.is_declared_as_tried(name));
-        self.with_routes(companions.cloned().collect())
+    /// The domain or port that `service` claims, and that the deployed entry of `held` has.
+    fn conflict(&self, service: &Service, held: &ServiceName) -> Option<String> {
+        let deployed = self.deployed(held)?;
+        let claimed = route_of(&service.name).and_then(|name| self.mesh.route(&name));
+        let kept = route_of(held).and_then(|name| self.deployed(&name)?.route.as_ref());
+        if let Some((claimed, kept)) = claimed.zip(kept)
+            && let Some(domain) = claimed
+                .claims()
+                .find(|new| kept.claims().any(|old| old == *new))
+        {
+            return Some(domain.clone());
+        }
+        let port_of = |service: &Service| Some(service.application.web.as_ref()?.port);
+        let port = port_of(service).filter(|port| Some(*port) == port_of(deployed))?;
+        (!service.nodes.is_disjoint(&deployed.nodes)).then(|| format!("port {port}"))
     }
 
-    fn is_declared_as_tried(&self, name: &ServiceName) -> bool {
-        let tried = self
-            .catalog
-            .last_pushed(name, self.state.deployments.services.get(name));
-        let Some(kept) = self.services.get(name) else {
-            // The push that tried a removal has dropped the service from the catalog.
-            return self.catalog.entries(name).is_empty();
-        };
-        kept.in_checkout.as_ref().is_some_and(|version| {
-            Some(version.id) == tried && !reads_unreadable_secret(self.mesh, self.sources, version)
-        })
-    }
-}
-
-impl KeptService {
     /// Whether the checkout has another version than the one last pushed, or the service is new.
-    fn changes(&self) -> bool {
-        let [pinned, declared] =
-            [&self.pinned, &self.in_checkout].map(|version| version.as_ref().map(|one| one.id));
-        self.holders.is_empty() || pinned != declared
+    fn changes(&self, name: &ServiceName) -> bool {
+        let (kept, declared) = (self.services.get(name), self.in_checkout.get(name));
+        self.mesh.services.contains_key(name)
+            && kept.is_some_and(|kept| {
+                let [pinned, declared] = [kept.pinned.as_ref(), declared].map(|one| Some(one?.id));
+                kept.holders.is_empty() || pinned != declared
+            })
     }
 
-    fn changed_inputs(&self) -> Inputs<'_> {
-        let deployed = self.pinned.as_deref().filter(|_| !self.holders.is_empty());
-        let [declared, deployed] = [self.in_checkout.as_deref(), deployed]
-            .map(|version| version.map(inputs).unwrap_or_default());
+    fn changed_inputs(&self, name: &ServiceName) -> Inputs<'_> {
+        let kept = self
+            .services
+            .get(name)
+            .filter(|kept| !kept.holders.is_empty());
+        let [declared, deployed] = [
+            self.in_checkout.get(name),
+            kept.and_then(|kept| kept.pinned.as_ref()),
+        ]
+        .map(|version| version.map(|one| inputs(one)).unwrap_or_default());
         &declared - &deployed
     }
 }
 
-/// `candidates` are the versions in the catalog, oldest first.
-fn kept(
-    composer: &Composer,
-    mesh: &Mesh,
-    state: &State,
-    service: &Service,
-    mut candidates: Vec<Arc<Version>>,
-) -> KeptService {
-    let name = &service.name;
-    let stored = state.deployments.services.get(name);
-    let declaration = (mesh, &state.deployments.images);
-    let in_checkout = composer.versions.get(declaration, service, stored).ok();
-    let is_running = |version: &&Arc<Version>| {
-        instances(state, name).any(|(_, held)| has_files_of(held, version))
-    };
-    let pinned = match stored {
-        Some(stored) => stored.stand_in(),
-        None => candidates.iter().rfind(is_running).cloned(),
-    };
-    candidates.extend(
-        stored
-            .into_iter()
-            .flat_map(|stored| stored.versions.values().cloned()),
-    );
-    let mut seen = BTreeSet::new();
-    candidates.retain(|version| seen.insert(version.id));
-    KeptService {
-        pinned: pinned.or_else(|| in_checkout.clone()),
-        candidates,
-        in_checkout,
-        returns_to: stored.and_then(returns_to).cloned(),
-        holders: instances(state, name)
-            .map(|(node, _)| node.clone())
-            .collect(),
-    }
-}
-
-fn returns_to(stored: &Deployment) -> Option<&Arc<Version>> {
-    let is_reverted = stored.is_reverted && stored.halt.is_some();
-    let is_undoing = stored.stable == Some(stored.target) && !stored.is_complete;
-    let stable = stored.stable?;
-    let returns = stored.rollback.is_some() || is_reverted || is_undoing;
-    stored.versions.get(&stable).filter(|_| returns)
-}
-
-fn instances<'a>(
-    state: &'a State,
-    name: &'a ServiceName,
-) -> impl Iterator<Item = (&'a NodeName, &'a ServiceManifest)> {
-    let machines = state.fleet.iter();
-    machines.filter_map(move |(node, machine)| Some((node, machine.holds(name)?)))
-}
-
-fn shared(versions: BTreeMap<Digest, Version>) -> BTreeMap<Digest, Arc<Version>> {
-    let versions = versions.into_iter();
-    versions
-        .map(|(id, version)| (id, Arc::new(version)))
-        .collect()
+pub(super) fn with_routes(mesh: &Mesh, mut names: BTreeSet<ServiceName>) -> BTreeSet<ServiceName> {
+    let routes = names.iter().filter_map(route_of);
+    let routes =
+        routes.filter(|route| mesh.route(route).is_some() || !mesh.services.contains_key(route));
+    names.extend(routes.collect::<Vec<_>>());
+    names
 }

@@ -70,19 +70,17 @@ fn key(name: &ServiceName, provider: &ServiceName, (_, database, prefix): Queue<
     )
 }
 
-/// A recovery may have lost the store, which knew that the queue was shared already.
-pub(super) fn shared_queues(world: &World<'_>, recovers: bool, absent: &Absent) -> Vec<Refusal> {
-    if recovers {
-        return Vec::new();
-    }
+pub(super) fn shared_queues(world: &World<'_>, absent: &Absent) -> Vec<Refusal> {
     let mut refusals = Vec::new();
     let providers = world.mesh.services.values();
     for provider in providers.filter(|service| is_unshared_redis(service)) {
         let provider = &provider.name;
         let users = consumers(world.mesh, provider).filter_map(|(service, wants)| {
             let queue = queue_of(wants)?;
-            let effect = if absent.has_consumed(&service.name, provider) {
-                absent.effect_of(&key(&service.name, provider, queue))
+            let returns = absent.has_consumed(&service.name, provider)
+                && absent.effect_of(&key(&service.name, provider, queue)) == Effect::Delivers;
+            let effect = if returns {
+                Effect::Delivers
             } else {
                 effect_on(world, service, provider, queue)
             };
@@ -126,25 +124,6 @@ pub(super) fn shared_queues(world: &World<'_>, recovers: bool, absent: &Absent) 
     refusals
 }
 
-/// Gives each consumer that an edit would move into another application's queue its deployed options in `mesh`.
-pub(super) fn keep_queues(world: &World<'_>, mesh: &mut Mesh) {
-    for refusal in shared_queues(world, false, &Absent::default()) {
-        let service = mesh.services.get_mut(&refusal.service);
-        let Some(service) = service.filter(|_| refusal.effect == Effect::Freezes) else {
-            continue;
-        };
-        for (provider, consumption) in &mut service.consumes {
-            let mut instances = world.bound_to(provider);
-            let held = instances.find(|(name, _)| **name == refusal.service);
-            if let Some(bound) = held.and_then(|(_, held)| held.bindings.get(provider))
-                && queue_of(&consumption.wants).is_some()
-            {
-                consumption.wants = bound.wants.clone();
-            }
-        }
-    }
-}
-
 /// The effect that keeps `service` out of `queue`.
 fn effect_on(
     world: &World<'_>,
@@ -165,11 +144,8 @@ fn effect_on(
     };
     if places.iter().any(is_there) {
         Effect::Delivers
-    } else if places.is_empty() {
-        Effect::KeepsVersion
     } else {
-        // A consumer's options are no part of its version.
-        Effect::Freezes
+        Effect::KeepsVersion
     }
 }
 

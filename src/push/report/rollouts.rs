@@ -35,6 +35,9 @@ pub struct RolloutStatus {
     /// If a rollback is in force: the push that first delivered the version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rolled_back_to: Option<u64>,
+    /// If that rollback also overrides new versions: the service that the operator has named for it.
+    #[serde(skip)]
+    pub(crate) lasting_rollback: Option<ServiceName>,
     /// The machines that await a restart for a change outside the version, such as a secret.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub pending_restarts: BTreeSet<NodeName>,
@@ -105,6 +108,7 @@ impl RolloutStatus {
             remaining: BTreeSet::new(),
             halted: None,
             rolled_back_to: None,
+            lasting_rollback: None,
             pending_restarts: BTreeSet::new(),
             restart_halt: None,
             held: None,
@@ -197,6 +201,10 @@ fn version_status(world: &World<'_>, goal: &Goal, service: &Service, today: Date
             status.since = stored.since;
             status.halted = stored.halt.clone().filter(|_| goal.is_halted);
             status.rolled_back_to = stored.rollback.map(|rollback| rollback.to);
+            if stored.has_lasting_rollback() {
+                let origin = (world.deployments).rollback_origin(world.mesh, &service.name);
+                status.lasting_rollback = Some(origin.clone());
+            }
             let earlier = stored.stable.filter(|stable| *stable != stored.target);
             let earlier = earlier.and_then(|stable| stored.versions.get(&stable));
             status.can_roll_back =

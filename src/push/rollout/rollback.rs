@@ -5,16 +5,14 @@ use std::sync::Arc;
 
 use camino::Utf8PathBuf;
 
-use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::rules::rollouts::missing_provider;
 use crate::compose::schedule::{Restriction, Schedule};
 use crate::compose::sources::{SourceError, Sources};
 use crate::compose::{ComposeError, Composer, secrets_read_by};
-use crate::data::edits::with_deployed_providers;
 use crate::delivery::{Couriers, Gate, Target};
 use crate::image::{Delivery, Engines};
 use crate::mesh::{Mesh, Service};
-use crate::push::versions::{Catalog, CatalogEntry, SizeLimit, store_files};
+use crate::push::versions::{Catalog, CatalogEntry, missing_file};
 use crate::state::deployment::{Deployment, DeploymentUpdate, Rollback};
 use crate::state::version::Version;
 use crate::store::{Change, State, Store, StoreError};
@@ -67,8 +65,8 @@ fn describe_missing(push: Option<u64>, kept: &[u64]) -> String {
 }
 
 /// Rolls all of `named`, or none, back to their versions at push `to`, or else to the ones before those last pushed.
-/// Their followers return to the versions that they had at that push. A rollback stays in force while the last pushed
-/// version or that of this checkout is declared. With `couriers`, a version whose image is lost is refused. The caller must hold the mesh lock.
+/// Their followers return to the versions that they had at that push. With `couriers`, a version whose image is lost is
+/// refused. The caller must hold the mesh lock.
 ///
 /// Returns notes on the parts that the rollback leaves as they are. An error comes with the service that caused it, if any.
 pub fn roll_back<'a>(
@@ -78,42 +76,6 @@ pub fn roll_back<'a>(
     store: &mut dyn Store,
     sources: &Arc<dyn Sources>,
     couriers: Option<&Couriers>,
-    has_small_store: bool,
-) -> Result<Vec<String>, (Option<&'a ServiceName>, RollbackError)> {
-    let result = commit_rollbacks(mesh, named, to, store, sources, couriers, has_small_store);
-    if !matches!(result, Err((_, RollbackError::MissingProvider(_)))) {
-        return result;
-    }
-    // The push of a rollback does not switch such a service to its new database.
-    let deployed = with_deployed_providers(mesh, store).map_err(|error| (None, error.into()))?;
-    let Some(deployed) = &deployed else {
-        return result;
-    };
-    let named = named
-        .iter()
-        .filter_map(|one| deployed.services.get(&one.name));
-    let named: Vec<_> = named.collect();
-    let declared = |name: &ServiceName| Some(&mesh.services.get(name)?.name);
-    commit_rollbacks(
-        deployed,
-        &named,
-        to,
-        store,
-        sources,
-        couriers,
-        has_small_store,
-    )
-    .map_err(|(name, error)| (name.and_then(declared), error))
-}
-
-fn commit_rollbacks<'a>(
-    mesh: &'a Mesh,
-    named: &[&Service],
-    to: Option<u64>,
-    store: &mut dyn Store,
-    sources: &Arc<dyn Sources>,
-    couriers: Option<&Couriers>,
-    has_small_store: bool,
 ) -> Result<Vec<String>, (Option<&'a ServiceName>, RollbackError)> {
     let store_error = |error: StoreError| (None, error.into());
     let state = store.load().map_err(store_error)?;
@@ -125,7 +87,6 @@ fn commit_rollbacks<'a>(
         catalog: Catalog::load(store, &state).map_err(store_error)?,
         state,
         store,
-        has_small_store,
         update: DeploymentUpdate::default(),
         changes: Vec::new(),
         notes: Vec::new(),
@@ -203,7 +164,6 @@ struct RollbackBatch<'a> {
     engines: Option<Engines>,
     composer: Composer,
     store: &'a mut dyn Store,
-    has_small_store: bool,
     state: State,
     catalog: Catalog,
     update: DeploymentUpdate,
@@ -292,12 +252,14 @@ impl RollbackBatch<'_> {
             next.unmarked = Some(id);
         }
         let declaration = (self.mesh, &self.state.deployments.images);
-        let in_checkout = self
-            .composer
-            .versions
-            .get(declaration, service, Some(&next))
-            .ok();
-        let checkout_id = in_checkout.as_ref().map(|version| version.id);
+        let mut checkout_id = None;
+        if !self.mesh.recorded.is_whole_mesh {
+            let declared = self
+                .composer
+                .versions
+                .get(declaration, service, Some(&next));
+            checkout_id = declared.ok().map(|version| version.id);
+        }
         // Only the declared image is built again. Any other target would fail every later push.
         if let Some(image) = lost_image.filter(|_| checkout_id != Some(id)) {
             return Err(RollbackError::Source(SourceError {
@@ -306,6 +268,11 @@ impl RollbackBatch<'_> {
                 remedy: Some("revert the code and push".to_owned()),
             }));
         }
+        let leader = service.follows.as_ref();
+        let lasts = match leader.and_then(|leader| self.update.services.get(leader)) {
+            Some(leader) if follows_leader => leader.iter().any(Deployment::has_lasting_rollback),
+            _ => self.withdraws_working_version(name, entry),
+        };
         let mut overridden = self
             .last_pushed(name)
             .into_iter()
@@ -315,27 +282,17 @@ impl RollbackBatch<'_> {
             to: entry.since,
             declared,
             follows_leader,
+            lasts,
         });
         next.overridden = overridden
             .filter(|other| *other != next.declared())
             .collect();
         // With its variables, a version is recognized even after the service has gained or lost a machine.
         let current = self.catalog.current(name);
-        let current = current.filter(|entry| next.applies_to(entry.id));
+        let current = current
+            .filter(|entry| entry.id == next.declared() || next.overridden.contains(&entry.id));
         for (id, version) in Catalog::versions(self.store, current)? {
             next.versions.entry(id).or_insert(Arc::new(version));
-        }
-        if let Some(declared) = in_checkout.filter(|one| !next.versions.contains_key(&one.id)) {
-            let known: Vec<&Version> = next.versions.values().map(Arc::as_ref).collect();
-            let kept = store_files(
-                self.store,
-                self.sources,
-                &declared,
-                &known,
-                SizeLimit::of(&declared, has_policy, self.has_small_store),
-                &mut self.changes,
-            )?;
-            next.versions.insert(declared.id, Arc::new(kept));
         }
         let mut versions = [id, next.declared()]
             .into_iter()
@@ -361,6 +318,32 @@ impl RollbackBatch<'_> {
         self.catalog.supersede(name, id, next_push);
         self.update.services.insert(name.clone(), Some(next));
         Ok(())
+    }
+
+    /// Whether a rollback to `target` withdraws more than the versions that have failed by themselves.
+    fn withdraws_working_version(&self, name: &ServiceName, target: &CatalogEntry) -> bool {
+        let deployments = &self.state.deployments;
+        let stored = deployments.services.get(name);
+        let has_failed = |id: Digest| {
+            let mut changes = deployments.health.failed_changes.values();
+            stored.is_some_and(|stored| stored.halt.is_some() && stored.target == id)
+                || changes.any(|failed| failed.get(name).is_some_and(|one| one.version == Some(id)))
+        };
+        let was_sent = |id: Digest| {
+            let releases = self.state.fleet.values().flat_map(|machine| {
+                let digests = machine.releases().map(|release| release.digest());
+                digests.filter_map(|digest| machine.notes.get(&digest))
+            });
+            let mut notes = releases.filter_map(|notes| notes.services.get(name));
+            notes.any(|note| note.version == Some(id))
+        };
+        let mut later = self.catalog.entries(name).iter().filter(|entry| {
+            entry.since > target.since && entry.id != target.id && !entry.is_undone
+        });
+        let last = self.catalog.last_pushed(name, stored);
+        stored.is_some_and(Deployment::has_lasting_rollback)
+            || later.any(|entry| entry.is_everywhere || !has_failed(entry.id))
+            || last.is_some_and(|id| id != target.id && was_sent(id) && !has_failed(id))
     }
 
     /// The last pushed version, and then any others that have failed or that an earlier rollback overrides.
@@ -485,16 +468,13 @@ pub(in crate::push) fn check_available(
                 if has_web { "with" } else { "without" }
             ),
             remedy: Some(format!(
-                "{} `web` first, or revert the code and push",
+                "{} `web` and pass `--flush`, or revert the code and push",
                 if has_web { "add" } else { "remove" }
             )),
         }));
     }
-    for (path, digest, size) in version.sources() {
-        let is_stored = size <= MAX_STORED_BYTES || version.large_files.contains_key(&digest);
-        if !is_stored && !sources.file(path).is_ok_and(|file| file.digest == digest) {
-            return Err(RollbackError::MissingFile(path.to_owned()));
-        }
+    match missing_file(version, sources) {
+        Some(path) => Err(RollbackError::MissingFile(path.to_owned())),
+        None => Ok(()),
     }
-    Ok(())
 }

@@ -253,8 +253,10 @@ fn acknowledge(machine: &mut Machine, request: &SendRequest) {
             Arc::clone(&request.bundle.manifest),
             Location::of(&request.target.node),
         )),
+        notes: std::mem::take(&mut machine.notes),
         ..reset(machine)
     };
+    machine.prune_notes();
 }
 
 /// An empty state that keeps the machine's previous locations and counters.

@@ -66,6 +66,10 @@ impl Run<'_> {
         self.state.load_kept_contents(&mut batch.sends)?;
         let hook = batch_hook(self.inputs, &self.state, &self.assets, &mut batch.sends);
         let mut withheld = self.former_secrets_in_sends(&batch.sends);
+        let mut notes = Vec::new().into_iter();
+        if !batch.is_verification {
+            notes = self.note_releases(&batch.sends).into_iter();
+        }
         let (mut requests, mut attempts) = (Vec::new(), Vec::new());
         for send in batch.sends {
             let node = send.node().clone();
@@ -97,6 +101,8 @@ impl Run<'_> {
                 let machine = self.state.edit().fleet.entry(node.clone()).or_default();
                 self.redelivered
                     .insert(node.clone(), machine.begin(attempt_of(&request)));
+                (machine.notes).extend(notes.next().map(|notes| (request.bundle.digest, notes)));
+                machine.prune_notes();
                 attempts.push(Change::Machine(node.clone(), machine.clone()));
                 (self.emit)(Event::Sending {
                     node,
@@ -156,7 +162,6 @@ impl Run<'_> {
         self.health().expect_tests(sends);
         self.expect_logins(sends);
         self.expect_runs(sends);
-        self.record_held_versions(sends);
         self.health().expect_firewall_tests(sends);
     }
 

@@ -225,7 +225,7 @@ mod tests {
                     machines: BTreeMap::new(),
                     declaration: Some(Digest::of(words[1].as_bytes())),
                     commit: words.get(2).map(|text| commit(text)),
-                    version: words.get(3).unwrap_or(&"0.2.0").to_string(),
+                    version: words.get(3).unwrap_or(&"0.3.0").to_string(),
                     outcome: Outcome::Exit(0),
                 },
             }
@@ -322,7 +322,7 @@ mod tests {
     #[test]
     fn grid_version_older_than_last_push_is_superseded() {
         let ours = origin("A", Some("c1"), 9);
-        insta::assert_snapshot!(message(&["1 A c1 0.10.0"], &ours).unwrap(), @"push 1 of maria@lap3 was made with grid 0.10.0, and this is grid 0.2.0: pushing could undo changes made by the newer version");
+        insta::assert_snapshot!(message(&["1 A c1 0.10.0"], &ours).unwrap(), @"push 1 of maria@lap3 was made with grid 0.10.0, and this is grid 0.3.0: pushing could undo changes made by the newer version");
         assert_eq!(message(&["1 A c1 0.1.9"], &ours), None);
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::Record;
 use super::chunks::{read_documents, write_document};
 use crate::state::deployment::Deployment;
 use crate::state::version::{Chunks, Version};
@@ -44,7 +45,7 @@ pub(crate) struct CatalogEntry {
     pub is_undone: bool,
     /// Whether it refers to stored contents, so that garbage collection must read it.
     has_contents: bool,
-    document: Chunks,
+    pub(super) document: Chunks,
 }
 
 impl Catalog {
@@ -258,7 +259,8 @@ fn drop_oldest(entries: &mut Vec<CatalogEntry>) {
     }
 }
 
-/// The contents that [`Change::KeepContents`] should keep: [`State::contents`] and the versions kept for rollbacks.
+/// The contents that [`Change::KeepContents`] should keep: [`State::contents`], the deployed versions, and those
+/// kept for rollbacks.
 pub fn retained_contents(
     store: &mut dyn Store,
     state: &State,
@@ -267,10 +269,16 @@ pub fn retained_contents(
     let entries = || catalog.services.values().flatten();
     let mut kept = state.contents();
     kept.extend(entries().flat_map(|entry| &entry.document));
-    let documents: BTreeSet<&Chunks> = entries()
-        .filter(|entry| entry.has_contents)
-        .map(|entry| &entry.document)
-        .collect();
+    let deployed = Record::load(state)?.deployed.versions;
+    kept.extend(deployed.values().flatten());
+    let mut documents: BTreeSet<&Chunks> = deployed.values().collect();
+    for entry in entries() {
+        if entry.has_contents {
+            documents.insert(&entry.document);
+        } else {
+            documents.remove(&entry.document);
+        }
+    }
     read_documents(
         store,
         &documents.into_iter().collect::<Vec<_>>(),

@@ -46,11 +46,29 @@ pub(super) fn read(
     Ok(Some(bytes))
 }
 
-/// Adds the changes that store `document` as compressed JSON.
-pub(super) fn write_document(document: &impl Serialize, changes: &mut Vec<Change>) -> Chunks {
+/// `document` as compressed JSON.
+pub(super) fn encode(document: &impl Serialize) -> Vec<u8> {
     // Cannot fail: all map keys are strings.
     let json = serde_json::to_vec(document).unwrap_or_default();
-    write(&lz4_flex::block::compress_prepend_size(&json), changes)
+    lz4_flex::block::compress_prepend_size(&json)
+}
+
+/// `record` names the place of `bytes` in an error.
+pub(super) fn decode<T: DeserializeOwned>(record: &str, bytes: &[u8]) -> Result<T, StoreError> {
+    let invalid = |why: String| StoreError::Format {
+        record: record.to_owned(),
+        why,
+    };
+    let json = lz4_flex::block::decompress_size_prepended(bytes)
+        .map_err(|error| invalid(error.to_string()))?;
+    // serde's message could quote a secret.
+    serde_json::from_slice(&json)
+        .map_err(|error| invalid(format!("unexpected data at column {}", error.column())))
+}
+
+/// Adds the changes that store `document`.
+pub(super) fn write_document(document: &impl Serialize, changes: &mut Vec<Change>) -> Chunks {
+    write(&encode(document), changes)
 }
 
 /// Passes each document that is still stored to `visit`. All are fetched in one read.
@@ -71,18 +89,7 @@ pub(super) fn read_documents<T: DeserializeOwned>(
         let (Some(parts), Some(first)) = (parts, chunks.first()) else {
             continue;
         };
-        let invalid = |why: String| StoreError::Format {
-            record: format!("content/{first}"),
-            why,
-        };
-        let json = lz4_flex::block::decompress_size_prepended(&parts.concat())
-            .map_err(|error| invalid(error.to_string()))?;
-        // serde's message could quote a secret.
-        visit(
-            serde_json::from_slice(&json).map_err(|error| {
-                invalid(format!("unexpected data at column {}", error.column()))
-            })?,
-        );
+        visit(decode(&format!("content/{first}"), &parts.concat())?);
     }
     Ok(())
 }

@@ -11,7 +11,6 @@ use zeroize::Zeroizing;
 use super::{SizeLimit, chunks};
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::sources::Sources;
-use crate::state::deployment::Deployments;
 use crate::state::version::{Chunks, Version};
 use crate::store::{Change, Contents, Store, StoreError};
 use crate::types::{Digest, Hasher};
@@ -86,15 +85,13 @@ fn copy(
 }
 
 /// Reads the kept large files among `wanted`.
-pub(in crate::push) fn load_large_files(
+pub(in crate::push) fn load_large_files<'a>(
     store: &mut dyn Store,
-    deployments: &Deployments,
+    versions: impl Iterator<Item = &'a Arc<Version>>,
     wanted: &BTreeSet<Digest>,
 ) -> Result<Contents, StoreError> {
-    let kept: BTreeMap<&Digest, &Chunks> = deployments
-        .versions()
-        .flat_map(|version| &version.large_files)
-        .collect();
+    let kept: BTreeMap<&Digest, &Chunks> =
+        versions.flat_map(|version| &version.large_files).collect();
     let mut found = Contents::new();
     for (digest, chunks) in kept {
         if wanted.contains(digest) {
@@ -102,4 +99,16 @@ pub(in crate::push) fn load_large_files(
         }
     }
     Ok(found)
+}
+
+/// A file of `version` that is neither in the store nor in the checkout.
+pub(in crate::push) fn missing_file<'a>(
+    version: &'a Version,
+    sources: &dyn Sources,
+) -> Option<&'a Utf8Path> {
+    version.sources().find_map(|(path, digest, size)| {
+        let is_stored = size <= MAX_STORED_BYTES || version.large_files.contains_key(&digest);
+        let is_missing = !is_stored && !sources.file(path).is_ok_and(|file| file.digest == digest);
+        is_missing.then_some(path)
+    })
 }

@@ -2,12 +2,14 @@
 
 mod catalog;
 mod chunks;
+mod deployed;
 mod files;
 mod limit;
 mod record;
 
 pub use catalog::retained_contents;
 pub(crate) use catalog::{Catalog, CatalogEntry};
-pub(super) use files::{load_large_files, store_files};
+pub(crate) use deployed::{Record, Versions};
+pub(super) use files::{load_large_files, missing_file, store_files};
 pub(super) use limit::SizeLimit;
 pub(super) use record::{announce_versions, record_versions};

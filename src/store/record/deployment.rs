@@ -46,3 +46,10 @@ pub(in crate::store) struct ImagesRecord {
     pub format: u32,
     pub images: crate::state::images::ImageRecords,
 }
+
+#[derive(Serialize, Deserialize)]
+pub(in crate::store) struct DeployedRecord {
+    pub format: u32,
+    #[serde(with = "super::base64")]
+    pub document: Vec<u8>,
+}

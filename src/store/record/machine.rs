@@ -12,6 +12,7 @@ use crate::state::health::FailedChecks;
 use crate::state::location::Location;
 use crate::state::manifest::Grants;
 use crate::state::masks::Masks;
+use crate::state::notes::ReleaseNotes;
 use crate::state::sent::FormerLocation;
 use crate::state::sent::{Attempt, Machine, Sent};
 use crate::types::{AbsolutePath, Digest, ServiceName, Token};
@@ -46,6 +47,9 @@ pub(in crate::store) struct MachineRecord {
     /// By release digest. Missing in older records.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     masks: BTreeMap<Digest, Masks>,
+    /// Likewise.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    notes: BTreeMap<Digest, ReleaseNotes>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -198,6 +202,7 @@ impl MachineRecord {
             former,
             again: machine.again.clone(),
             reloads: machine.reloads.clone(),
+            notes: machine.notes.clone(),
             masks: machine
                 .releases()
                 .filter_map(|release| Some((release.digest(), release.masks()?.clone())))
@@ -242,6 +247,7 @@ impl MachineRecord {
             former,
             again: self.again,
             reloads: self.reloads,
+            notes: self.notes,
         })
     }
 }

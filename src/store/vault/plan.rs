@@ -240,6 +240,12 @@ impl<'v, 'r> Plan<'v, 'r> {
                 &record::encode(&record::ImagesRecord { format, images }),
             );
         }
+        if let Some(document) = update.deployed.clone() {
+            self.put(
+                name::DEPLOYED.to_owned(),
+                &record::encode(&record::DeployedRecord { format, document }),
+            );
+        }
         match update.maintenance.clone() {
             Some(windows) if windows.is_empty() => {
                 self.changed.insert(name::MAINTENANCE.to_owned(), None);

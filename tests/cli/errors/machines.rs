@@ -79,7 +79,7 @@ fn renamed_machine_is_distinguished_from_foreign_store() {
     $ grid push dorado
     try  push 2  maria@lap3
     round 0  dorado    named    never sent                            fenced: the machine has a release that this store sent to cygnus
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current, 1 undeclared
     failed      dorado  see above
@@ -95,7 +95,7 @@ fn renamed_machine_is_distinguished_from_foreign_store() {
     $ grid push dorado
     try  push 3  maria@lap3
     round 0  dorado    fenced: the machine has a release from an earlier push (1) by this store or a copy of it
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
     failed      dorado  see above
@@ -129,8 +129,8 @@ fn fence_distinguishes_store_copy_from_restored_machine() {
     $ grid push cygnus
     try  push 2  maria@lap3
     round 0  cygnus    named    1 file of notice changed              fenced: the machine has a release from a later push (2) by another copy of this store
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push cygnus: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push cygnus: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  see above
@@ -140,7 +140,7 @@ fn fence_distinguishes_store_copy_from_restored_machine() {
     $ grid push cygnus
     try  push 3  maria@lap3
     round 0  cygnus    named    1 file of notice changed              fenced: the machine has a release from an earlier push (1) by this store or a copy of it
-             machine log | [WHEN] maria@lap3 grid 0.2.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.3.0 push --all: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  see above

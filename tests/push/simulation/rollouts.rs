@@ -160,15 +160,7 @@ pub fn request_rollback(history: &mut History, name: &ServiceName, pushes_ago: O
     let before = store.state.clone();
     let to = pushes_ago.map(|ago| before.push.saturating_sub(ago));
     let model = &mut history.rollouts;
-    let outcome = roll_back(
-        &mesh,
-        &[service],
-        to,
-        &mut *store,
-        &model.sources(),
-        None,
-        false,
-    );
+    let outcome = roll_back(&mesh, &[service], to, &mut *store, &model.sources(), None);
     match outcome.map_err(|(_, error)| error) {
         Ok(_) => {
             for other in mesh.services.keys() {

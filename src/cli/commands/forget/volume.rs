@@ -7,9 +7,11 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::Line;
 use crate::cli::view::ChangeView;
+use crate::ops::store::Basis;
 
 pub(super) fn run(context: &mut Context, name: &str) -> crate::cli::Result {
-    let (directory, loaded) = context.load()?;
+    context.work_from(Basis::deployed([&name.to_owned()]));
+    let (directory, loaded) = context.declaration()?;
     context.choose_service(&directory, &loaded.mesh, name, &[])?;
     let statement = format!("{name} will start without the files on a volume that is not mounted");
     confirm(context, &statement, "Continue?")?;

@@ -24,14 +24,20 @@ use crate::ops::push::Declaration;
 use crate::ops::restore::RestoredArchive;
 use crate::ops::restore::recovery::Recovery;
 use crate::ops::restore::sequence::{Recovered, RecoveryFrontend, recover};
+use crate::ops::store::Basis;
 use crate::ops::store::import::Import;
 use crate::ops::store::ownership;
 use crate::ops::text::quoted;
-use crate::push::Event;
+use crate::push::{DeployOptions, Event};
 use crate::store::{Change, MeshStore, State, Store as _, StoreError};
 use crate::types::{Finding, FindingKind};
 
 pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> crate::cli::Result {
+    let deploy = DeployOptions {
+        recovers: true,
+        ..DeployOptions::default()
+    };
+    context.work_from(Basis::for_push([], &deploy));
     let (_, loaded) = context.load()?;
     let (storage, path) = backup_path::directory(&context.ui, path)?;
     context.share_sessions();

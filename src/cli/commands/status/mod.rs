@@ -102,7 +102,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         sources.bypass_digest_cache();
     }
     sources.preload(loaded, &state.fleet);
-    let probe = arguments.probe.then(|| {
+    let deployed = arguments.probe.then(|| context.deployed(&reading));
+    let deployed = deployed.transpose()?;
+    let probe = deployed.as_ref().map(|loaded| {
         let (recipients, gate) = (&reading.sealed_for, Gate::default());
         let mut access = super::data::access(context, (directory, loaded), recipients, state, gate);
         access.couriers = context.probing_couriers(directory, loaded);

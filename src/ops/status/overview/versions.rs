@@ -1,7 +1,7 @@
 //! Identifies the version of a service on a machine.
 //!
-//! Only a service with a deploy policy has its version in the release. For the others, it follows from the push that
-//! rendered the service and from the periods in the catalog, unless a failure has held the version.
+//! The notes of a release name its versions. For a release of an earlier grid, or a version that the catalog lacks, it
+//! follows from the push that rendered the service and from the periods in the catalog.
 
 use super::sends::{Pushes, last_accepted};
 use crate::compose::Composer;
@@ -59,6 +59,10 @@ impl Versions<'_> {
         (name, manifest): (&ServiceName, &ServiceManifest),
         rendered_in: Option<u64>,
     ) -> DeployedVersion {
+        let noted = machine.version(name).map(|id| self.recorded(name, id));
+        if let Some(version) = noted.filter(|version| version.push.is_some()) {
+            return version;
+        }
         let records = &self.state.deployments.health;
         let held = records.held_on(machine).and_then(|held| held.get(name));
         if let Some(Some(id)) = held {

@@ -1,0 +1,68 @@
+//! Tells an operator's uncommitted edits of an outdated declaration from the lines that are merely old.
+
+use camino::Utf8Path;
+
+use crate::mesh::{CheckoutState, Loaded, Mesh, SourceNeed, load_with};
+use crate::ops::git;
+use crate::push::refusals::{Effect, Refusal};
+use crate::types::FindingKind;
+
+/// The declaration of the checked-out commit. `None` outside git.
+pub(crate) fn committed_mesh(folder: &Utf8Path, loaded: &Loaded) -> Option<Mesh> {
+    let files = loaded.files.iter();
+    let texts = files.map(|file| {
+        let text = git::committed_text(folder, file);
+        (file.clone(), text.unwrap_or_default())
+    });
+    let committed = load_with(
+        folder,
+        loaded.environment(),
+        SourceNeed::NoServices,
+        &texts.collect(),
+    );
+    Some(committed.ok()?.mesh)
+}
+
+/// A later commit may have ended the other holds.
+pub(super) fn drop_committed_holds(folder: &Utf8Path, loaded: &mut Loaded) {
+    if loaded.mesh.nodes.values().all(|node| node.hold.is_none()) {
+        return;
+    }
+    let committed = committed_mesh(folder, loaded);
+    for (name, node) in &mut loaded.mesh.nodes {
+        let is_new = committed.as_ref().is_some_and(|committed| {
+            let old = committed.nodes.get(name);
+            old.is_none_or(|old| old.hold != node.hold)
+        });
+        node.hold.take_if(|_| !is_new);
+    }
+}
+
+/// A refusal for each uncommitted edit of `stopped` that an outdated checkout cannot deliver.
+pub(crate) fn stopped_refusals(folder: &Utf8Path, loaded: &Loaded) -> Vec<Refusal> {
+    if loaded.checkout_state != CheckoutState::Outdated {
+        return Vec::new();
+    }
+    let committed = committed_mesh(folder, loaded);
+    let edited = loaded.declared().services.values().filter(|service| {
+        [committed.as_ref(), Some(&loaded.mesh)].iter().all(|mesh| {
+            let other = mesh.and_then(|mesh| mesh.services.get(&service.name));
+            other.is_some_and(|other| other.stopped != service.stopped)
+        })
+    });
+    let remedy = match loaded.service_errors {
+        Some(_) => "fix the declaration, and repeat the command",
+        None => "run `git pull`, and repeat the command",
+    };
+    let refusals = edited.map(|service| Refusal {
+        service: service.name.clone(),
+        effect: Effect::Delivers,
+        kind: FindingKind::General,
+        message: format!(
+            "this checkout is outdated or invalid, so its edit of `stopped` of {} is not delivered",
+            service.name
+        ),
+        remedy: remedy.to_owned(),
+    });
+    refusals.collect()
+}

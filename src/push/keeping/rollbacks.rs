@@ -1,0 +1,92 @@
+//! A lasting rollback holds its service's version, until the checkout declares its target or an operator ends it.
+
+use super::refusals::{Effect, Refusal};
+use crate::compose::rules::rollouts::missing_provider;
+use crate::compose::{Composer, reads_removed_secret};
+use crate::mesh::Mesh;
+use crate::push::stored_state::StoredState;
+use crate::state::deployment::Deployment;
+use crate::store::State;
+use crate::types::{FindingKind, ServiceName};
+
+/// Rule 6 keeps the version, so these refusals only hold the settings with which it could not run.
+pub(super) fn refusals(composer: &Composer, mesh: &Mesh, state: &State) -> Vec<Refusal> {
+    let stored = state.deployments.services.iter();
+    if stored.clone().all(|(_, stored)| stored.rollback.is_none()) {
+        return Vec::new();
+    }
+    let world = state.world(mesh);
+    let refusal = |(name, stored): (&ServiceName, &Deployment)| {
+        let (rollback, goal) = (stored.rollback?, composer.goals(&world).get(name)?);
+        let service = mesh
+            .services
+            .get(name)
+            .filter(|one| !one.nodes.is_empty())?;
+        let target = &goal.target;
+        let application = target.definition.application.as_ref();
+        let fits = missing_provider(target, service).is_none()
+            && application.is_some_and(|one| one.web.is_some())
+                == service.application.web.is_some()
+            && (!reads_removed_secret(mesh, target) || reads_removed_secret(mesh, &goal.declared));
+        let is_refused =
+            rollback.lasts && goal.declared.id != rollback.declared && stored.since != state.push;
+        let rolled_back = state.deployments.rollback_origin(mesh, name);
+        (goal.is_started && (is_refused || !fits)).then(|| Refusal {
+            service: name.clone(),
+            effect: if fits { Effect::Delivers } else { Effect::KeepsVersion },
+            kind: FindingKind::General,
+            message: if is_refused {
+                format!("{name} keeps its deployed version, because {rolled_back} was rolled back in push {}", stored.since)
+            } else {
+                String::new()
+            },
+            remedy: format!(
+                "once the fault is fixed, run `grid rollback {rolled_back} --end` and push again"
+            ),
+        })
+    };
+    stored.filter_map(refusal).collect()
+}
+
+/// The deployments once the rollback of `name` has ended, with those of the followers that it took along.
+pub(crate) fn ended(
+    mesh: &Mesh,
+    state: &State,
+    name: &ServiceName,
+) -> Vec<(ServiceName, Deployment)> {
+    let stored = state.deployments.services.iter();
+    let affected = stored.filter(|(other, stored)| {
+        stored.rollback.is_some()
+            && (*other == name || state.deployments.rollback_origin(mesh, other) == name)
+    });
+    let ended = affected.map(|(other, stored)| {
+        let mut ended = stored.clone();
+        ended.rollback = None;
+        ended.overridden.clear();
+        (other.clone(), ended)
+    });
+    ended.collect()
+}
+
+/// Asks the operator whether each rollback is to end that holds a version of this push.
+pub(in crate::push) fn offer_to_end(
+    (composer, mesh): (&Composer, &Mesh),
+    state: &mut StoredState<'_>,
+    ask: &dyn Fn(&str) -> bool,
+) {
+    let mut refusals = refusals(composer, mesh, state);
+    refusals.retain(|refusal| !refusal.message.is_empty());
+    let names = refusals
+        .iter()
+        .map(|one| state.deployments.rollback_origin(mesh, &one.service));
+    let names: std::collections::BTreeSet<_> = names.cloned().collect();
+    for name in names {
+        if ask(&format!(
+            "{name} is rolled back. End the rollback, and deploy this version?"
+        )) {
+            for (name, deployment) in ended(mesh, state, &name) {
+                state.set_deployment(&name, Some(deployment));
+            }
+        }
+    }
+}
