@@ -212,6 +212,7 @@ fn fleet(told: &Told, composed: &Composed) -> Fleet {
             is_refused: false,
         });
         let known = Machine {
+            notes: BTreeMap::new(),
             token: sent.is_some().then(|| token(1)),
             sent,
             put_back: None,
