@@ -17,6 +17,7 @@ mod directories;
 mod docker_env;
 mod docs;
 mod document_root;
+mod emergencies;
 mod encrypt;
 mod environments;
 mod errors;

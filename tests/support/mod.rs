@@ -11,6 +11,7 @@ pub mod findings;
 pub mod schema;
 pub mod secret_search;
 pub mod site;
+pub mod team;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};

@@ -1,0 +1,6 @@
+//! An emergency works from what is deployed, whatever the checkout has, and whatever waits.
+
+mod checkouts;
+mod secrets;
+mod table;
+mod waits;
