@@ -5,6 +5,7 @@ mod callees;
 mod data;
 mod deployments;
 mod digests;
+mod emergencies;
 mod handovers;
 mod health;
 mod inputs;
