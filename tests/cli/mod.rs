@@ -34,6 +34,7 @@ mod images;
 mod inventory;
 mod json_output;
 mod kept_versions;
+mod lasting_holds;
 mod login_warnings;
 mod managed_servers;
 mod mistakes;
