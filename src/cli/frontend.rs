@@ -49,8 +49,12 @@ impl Frontend for Terminal<'_> {
         self.context.today
     }
 
+    fn author(&self) -> String {
+        clean(&self.context.holder("").who)
+    }
+
     fn sender(&self, git: Option<&GitCheckout>) -> String {
-        let (who, typed) = (self.context.holder("").who, &self.context.typed);
+        let (who, typed) = (self.author(), &self.context.typed);
         let mut parts = vec![format!("{who} grid {} {typed}", env!("CARGO_PKG_VERSION"))];
         parts.extend(git.map(ToString::to_string));
         parts.extend(super::who::ci_job());

@@ -2,8 +2,10 @@
 
 mod ci_branch;
 mod repository;
+mod working_tree;
 
 pub(crate) use repository::{GitRepository, has_replaced_content};
+pub(crate) use working_tree::{Blobs, WorkingTree};
 
 use std::time::Duration;
 

@@ -8,6 +8,7 @@ pub(crate) mod ownership;
 mod stale_checkout;
 pub(crate) mod transfer;
 pub(crate) mod uncommitted;
+pub(crate) mod working_copy;
 
 use camino::Utf8PathBuf;
 

@@ -71,6 +71,7 @@ pub(crate) use diff::Difference;
 pub(crate) use dry_run::DryRunDispatch;
 pub use failures::Problem;
 pub(crate) use failures::fence_owner::{FenceOwner, fence_owner};
+pub(crate) use keeping::hotfixes::WorkingCopy;
 pub(crate) use report::blocker::{Blocker, blockers};
 pub use report::event::Event;
 pub(crate) use report::event::SendReason;
@@ -211,6 +212,7 @@ pub struct DeployOptions {
     /// `--network`.
     pub(crate) delivers_network: bool,
     pub(crate) checkout: CheckoutState,
+    pub(crate) working_copy: WorkingCopy,
 }
 
 impl DeployOptions {
@@ -324,7 +326,19 @@ pub(crate) fn push_with_hooks(
         reviewed = data::edits::review(&inputs, &mut state, &mut progress)?;
         reviewed.amend(&mut inputs.deploy);
     }
-    let keeping = Keeping::decide(reviewed.mesh.as_ref().unwrap_or(mesh), &inputs, &mut state)?;
+    let checkout = keeping::Checkout {
+        mesh,
+        deploy: &inputs.deploy,
+        composer: &inputs.composer,
+        sources: &inputs.sources,
+        note: &|finding| inputs.note_once(finding),
+        is_image_lost: &|state, name, id| images::execution::is_lost(&inputs, state, name, id),
+    };
+    let keeping = Keeping::decide(
+        reviewed.mesh.as_ref().unwrap_or(mesh),
+        &checkout,
+        &mut state,
+    )?;
     if inputs.deploy.recovers {
         state.edit_data(|records| end_unassigned_waits(keeping.mesh(), records));
     }

@@ -20,6 +20,8 @@ pub(crate) struct Deployed {
     pub services: BTreeMap<ServiceName, Slot<ServiceEntry>>,
     /// The machines on which each service belongs. A revocation, a loss or `grid forget` leaves them.
     pub instances: BTreeMap<ServiceName, BTreeMap<NodeName, Note>>,
+    /// The removed services for whose data each new one has waited.
+    pub predecessors: BTreeMap<ServiceName, BTreeSet<ServiceName>>,
     /// The secrets whose values the store can give. It never has a command or a variable.
     pub secrets: BTreeMap<SecretName, SecretSource>,
     /// The stored form of each version that a note names.
@@ -57,6 +59,26 @@ pub(crate) struct ServiceEntry {
     pub policy: Option<DeployPolicy>,
     /// The template of a custom provider.
     pub templates: BTreeMap<Utf8PathBuf, String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uncommitted: Option<Uncommitted>,
+}
+
+/// The changes that a service was deployed with, and that no commit had.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Uncommitted {
+    /// Stands for the author's host and directory.
+    pub checkout: Digest,
+    pub author: String,
+    pub committed: InputDigests,
+}
+
+/// The digests of a service's inputs.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct InputDigests {
+    /// Git's blob IDs, by path from the top of the repository. `None` for an absent file.
+    pub files: BTreeMap<String, Option<String>>,
+    /// The service's part of the declaration, with the declaration's changed files.
+    pub entry: Option<(Digest, Vec<Utf8PathBuf>)>,
 }
 
 impl<T> Default for Slot<T> {

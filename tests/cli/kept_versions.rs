@@ -171,21 +171,16 @@ fn a_revocation_removes_its_service() {
 }
 
 #[test]
-fn an_account_that_is_issued_again_fails_the_push_that_adds_no_service() {
+fn a_service_whose_account_is_issued_again_starts_in_its_deployed_version() {
     for policy in POLICIES {
         let bench = deployed(policy);
         grid(&bench, "revoke db/app --yes").exits(0);
         grid(&bench, "push --keep-versions").exits(0);
-        grid(&bench, "issue db/app").prints("grid push --behind");
-        for _ in 0..2 {
-            let push = grid(&bench, "push --keep-versions").exits(4);
-            push.prints("app cannot take its new account")
-                .prints("grid push --behind");
-        }
-        grid(&bench, "restart side").exits(0);
-        grid(&bench, "push --behind").exits(0);
-        assert!(is_granted(&bench, &password(&bench, "app")));
+        write(&bench, "app2 side2");
+        grid(&bench, "issue db/app").prints("grid push --keep-versions");
         grid(&bench, "push --keep-versions").exits(0);
+        assert!(is_granted(&bench, &password(&bench, "app")));
+        assert_eq!(running(&bench), "app1 side1");
     }
 }
 
@@ -299,6 +294,11 @@ fn a_rollback_lasts_under_the_last_pushed_version_and_the_operators() {
                     assert_eq!(running(&bench), "app1 side1", "{policy} {pushed} {laptop}");
                 }
                 write(&bench, "app3 side1");
+                // The rollback of `bad` has only withdrawn it.
+                if pushed != "bad" {
+                    grid(&bench, "push --behind").exits(4);
+                    grid(&bench, "rollback app --end").exits(0);
+                }
                 grid(&bench, "push --behind").exits(0);
                 assert_eq!(running(&bench), "app3 side1");
             }

@@ -19,7 +19,9 @@ pub(crate) fn with_deployed_values(
 ) -> Result<Mesh, StoreError> {
     let (mut mesh, fleet) = (declared.clone(), &state.fleet);
     let paths = DeployedPaths::load(declared, state, &Deployed::default(), store)?;
-    let mut removed = Vec::new();
+    let (mut removed, predecessors) = (Vec::new(), predecessors(declared, state));
+    mesh.services
+        .extend(predecessors.map(|one| (one.name.clone(), one)));
     for (name, service) in &mut mesh.services {
         for (_, held) in instances(fleet, name) {
             service.persist = paths.all_of(name);
@@ -45,6 +47,38 @@ pub(crate) fn with_deployed_values(
         keep_database(&mut mesh, fleet, record);
     }
     Ok(mesh)
+}
+
+/// The services that still run under a former name, with the settings of their successors.
+fn predecessors(declared: &Mesh, state: &State) -> impl Iterator<Item = Service> {
+    let waiting = state
+        .deployments
+        .data
+        .edits
+        .iter()
+        .filter(|one| one.waits());
+    let waiting = waiting.filter_map(|record| {
+        Some((
+            record.edit.predecessor()?,
+            declared.services.get(&record.service)?,
+        ))
+    });
+    let services = declared.services.values();
+    let renamed = services.flat_map(|one| one.renamed_from.iter().map(move |old| (old, one)));
+    waiting.chain(renamed).filter_map(|(old, successor)| {
+        let nodes = instances(&state.fleet, old).map(|(node, _)| node.clone());
+        let mut service = Service {
+            name: old.clone(),
+            nodes: nodes
+                .filter(|node| declared.nodes.contains_key(node))
+                .collect(),
+            renamed_from: Vec::new(),
+            ..successor.clone()
+        };
+        service.consumes.clear();
+        let is_known = declared.services.contains_key(old) || successor.provides.is_some();
+        (!is_known && !service.nodes.is_empty()).then_some(service)
+    })
 }
 
 fn keep_database(mesh: &mut Mesh, fleet: &Fleet, record: &EditRecord) {

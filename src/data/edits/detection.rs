@@ -168,7 +168,10 @@ impl Detector<'_> {
             Edit::Replacement { predecessor, .. } => {
                 let is_gone = instances(fleet, predecessor).next().is_none()
                     && !self.mesh.services.contains_key(predecessor);
-                (is_gone && self.record.entry(predecessor).is_some(), None)
+                (
+                    is_gone && self.record.instances(predecessor).next().is_some(),
+                    None,
+                )
             }
             Edit::Database { from, to } => {
                 let is_awaited = |copy: &LiveCopy| {

@@ -85,9 +85,11 @@ impl<'a> DryRun<'a> {
         for finding in findings {
             frontend.notify(Notice::Finding(finding));
         }
+        let working_copy =
+            request.working_copy((directory, loaded), (git, &frontend.author()), state)?;
         Ok(Self {
             options: request.resolve_options(mesh, &state.fleet, frontend.sender(git))?,
-            deploy: request.deploy_options(loaded, refusals),
+            deploy: request.deploy_options(loaded, refusals, working_copy),
             has_small_store: real.as_ref().is_some_and(MeshStore::has_small_quota),
             store: DryRunStore::new(state.clone(), real.map(Box::new)),
             reading,

@@ -28,6 +28,9 @@ pub(crate) trait Frontend {
 
     fn today(&self) -> Date;
 
+    /// The operator, as `user@host`.
+    fn author(&self) -> String;
+
     /// The operator and the command, for the machines' logs.
     fn sender(&self, git: Option<&GitCheckout>) -> String;
 

@@ -76,6 +76,8 @@ pub(crate) fn run_push<F: Frontend>(
         Some(unfetched) => unfetched.refusals(store, state, options.today)?,
         None => checkout_refusals((directory, loaded), &files, (state, store), request)?,
     };
+    let (git, author) = (writing.git.as_ref(), frontend.author());
+    let working_copy = request.working_copy((directory, loaded), (git, &author), state)?;
     let sources: Arc<dyn Sources> = files.clone();
     for warning in warnings(
         directory,
@@ -138,7 +140,7 @@ pub(crate) fn run_push<F: Frontend>(
             has_small_store,
             ..Hooks::default()
         };
-        let deploy = request.deploy_options(&writing.loaded, refusals);
+        let deploy = request.deploy_options(&writing.loaded, refusals, working_copy);
         let result = push_with_hooks(writing.loaded.declared(), &options, deploy, ports, hooks)?;
         if mesh.signals.is_some()
             && let Some(note) = swim_keys::note(mesh, &writing.store.load()?)

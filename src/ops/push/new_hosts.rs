@@ -11,7 +11,9 @@ use crate::delivery::{Couriers, Gate};
 use crate::mesh::Loaded;
 use crate::ops::exec::targets;
 use crate::push::plan::Plan;
-use crate::push::{DryRunDispatch, Hooks, Named, Ports, PushOptions, Remote, push_with_hooks};
+use crate::push::{
+    DryRunDispatch, Hooks, Named, Ports, PushOptions, Remote, WorkingCopy, push_with_hooks,
+};
 use crate::store::{Store, SystemRandom};
 use crate::types::NodeName;
 
@@ -84,7 +86,7 @@ impl<'a> NewHosts<'a> {
         push_with_hooks(
             &self.loaded.mesh,
             self.options,
-            request.deploy_options(self.loaded, Vec::new()),
+            request.deploy_options(self.loaded, Vec::new(), WorkingCopy::default()),
             ports,
             hooks,
         )

@@ -8,10 +8,12 @@ use jiff::civil::Date;
 
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Loaded, Mesh, SelectError, Selector, select};
+use crate::ops::git::GitCheckout;
+use crate::ops::store::working_copy;
 use crate::push::refusals::Refusal;
-use crate::push::{DeployOptions, Named, PushOptions, Record, Superseded};
+use crate::push::{DeployOptions, Named, PushOptions, Record, Superseded, WorkingCopy};
 use crate::state::sent::Fleet;
-use crate::store::State;
+use crate::store::{State, StoreError};
 use crate::types::{NodeName, ServiceName};
 
 pub(crate) const DEFAULT_PARALLEL: u16 = 16;
@@ -143,9 +145,15 @@ impl PushRequest {
     }
 
     /// The options for a push that starts now.
-    pub(super) fn deploy_options(&self, loaded: &Loaded, refusals: Vec<Refusal>) -> DeployOptions {
+    pub(super) fn deploy_options(
+        &self,
+        loaded: &Loaded,
+        refusals: Vec<Refusal>,
+        working_copy: WorkingCopy,
+    ) -> DeployOptions {
         DeployOptions {
             refusals,
+            working_copy,
             checkout: loaded.checkout_state,
             keeps_image_names: self.deploy.keeps_image_names || !self.deploy.scope.is_everything(),
             allows_older_images: self.allows_older,
@@ -154,6 +162,25 @@ impl PushRequest {
             names_all: self.names_all(),
             ..self.deploy.clone()
         }
+    }
+
+    /// What the push needs to know of the checkout's uncommitted changes.
+    pub(super) fn working_copy(
+        &self,
+        (folder, loaded): (&Utf8Path, &Loaded),
+        (git, author): (Option<&GitCheckout>, &str),
+        state: &State,
+    ) -> Result<WorkingCopy, StoreError> {
+        if self.deploy.works_from_record() {
+            return Ok(WorkingCopy::default());
+        }
+        let mut copy = working_copy::compare(folder, loaded, author, &Record::load(state)?);
+        let changed = git.and_then(|git| working_copy::changes(folder, loaded, git));
+        copy.changed = changed.unwrap_or_default();
+        if self.allows_older {
+            copy.current.clear();
+        }
+        Ok(copy)
     }
 
     pub(super) fn courier_settings(&self, directory: &Utf8Path, gate: Gate) -> CourierSettings {

@@ -13,9 +13,9 @@ use crate::compose::tunnel::clear_pairs_note;
 use crate::ops::accounts::reused::{self, ReusedAccount};
 use crate::ops::data::DataAccess;
 use crate::ops::push::{previous_name, rename_warning};
-use crate::ops::store::{MAX_JOURNAL_ENTRIES, Reading, superseded_by};
+use crate::ops::store::{MAX_JOURNAL_ENTRIES, Reading, superseded_by, working_copy};
 use crate::push::problems::{OpenProblem, ProblemKind};
-use crate::push::{RolloutStatus, Superseded};
+use crate::push::{Record, RolloutStatus, Superseded};
 use crate::push::{number_rollbacks, versions::Catalog};
 use crate::store::{Holder, MeshStore, StoreError};
 use crate::types::{Finding, FindingKind, NodeName, ServiceName};
@@ -24,6 +24,8 @@ pub(crate) struct StatusRequest<'a, E> {
     pub reading: &'a Reading,
     pub composer: Composer,
     pub today: Date,
+    /// The operator, as `user@host`.
+    pub author: String,
     /// `None` for all machines.
     pub selected: Option<BTreeSet<NodeName>>,
     /// Whether the only selected machine is shown in full.
@@ -90,6 +92,13 @@ impl StatusReport {
         }
         report.last_backups = last_backups(loaded, state);
         report.add_notes(reading);
+        let record = Record::load(state)?;
+        let copy = working_copy::compare(&reading.folder, loaded, &request.author, &record);
+        let holds = copy.refusals(&record).into_iter().map(|hold| {
+            let note = hold.kind.note(&hold.message);
+            note.of(&hold.service).with_remedy(hold.remedy)
+        });
+        report.findings.extend(holds);
         Ok(report)
     }
 

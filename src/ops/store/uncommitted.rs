@@ -2,13 +2,13 @@
 
 use camino::Utf8Path;
 
-use crate::mesh::{CheckoutState, Loaded, Mesh, SourceNeed, load_with};
+use crate::mesh::{CheckoutState, Loaded, SourceNeed, load_with};
 use crate::ops::git;
 use crate::push::refusals::{Effect, Refusal};
 use crate::types::FindingKind;
 
 /// The declaration of the checked-out commit. `None` outside git.
-pub(crate) fn committed_mesh(folder: &Utf8Path, loaded: &Loaded) -> Option<Mesh> {
+pub(super) fn committed(folder: &Utf8Path, loaded: &Loaded) -> Option<Loaded> {
     let files = loaded.files.iter();
     let texts = files.map(|file| {
         let text = git::committed_text(folder, file);
@@ -20,7 +20,7 @@ pub(crate) fn committed_mesh(folder: &Utf8Path, loaded: &Loaded) -> Option<Mesh>
         SourceNeed::NoServices,
         &texts.collect(),
     );
-    Some(committed.ok()?.mesh)
+    committed.ok()
 }
 
 /// A later commit may have ended the other holds.
@@ -28,7 +28,7 @@ pub(super) fn drop_committed_holds(folder: &Utf8Path, loaded: &mut Loaded) {
     if loaded.mesh.nodes.values().all(|node| node.hold.is_none()) {
         return;
     }
-    let committed = committed_mesh(folder, loaded);
+    let committed = committed(folder, loaded).map(|committed| committed.mesh);
     for (name, node) in &mut loaded.mesh.nodes {
         let is_new = committed.as_ref().is_some_and(|committed| {
             let old = committed.nodes.get(name);
@@ -43,7 +43,7 @@ pub(crate) fn stopped_refusals(folder: &Utf8Path, loaded: &Loaded) -> Vec<Refusa
     if loaded.checkout_state != CheckoutState::Outdated {
         return Vec::new();
     }
-    let committed = committed_mesh(folder, loaded);
+    let committed = committed(folder, loaded).map(|committed| committed.mesh);
     let edited = loaded.declared().services.values().filter(|service| {
         [committed.as_ref(), Some(&loaded.mesh)].iter().all(|mesh| {
             let other = mesh.and_then(|mesh| mesh.services.get(&service.name));

@@ -154,13 +154,24 @@ fn drop_removed(deployed: &mut Deployed, mesh: &Mesh, state: &State) {
     let waiting = services.filter(|service| !needed.contains(&service.name));
     let renamed: Vec<_> = waiting.flat_map(|service| &service.renamed_from).collect();
     needed.extend(renamed.into_iter().chain(mesh.services.keys()));
-    let edits = state
+    // Without a machine, a successor has no verdict.
+    deployed.predecessors.retain(|name, _| {
+        let successor = mesh.services.get(name);
+        successor.is_some_and(|successor| successor.nodes.is_empty())
+    });
+    for record in state
         .deployments
         .data
         .edits
         .iter()
-        .filter(|one| one.waits());
-    needed.extend(edits.filter_map(|record| record.edit.predecessor()));
+        .filter(|one| one.waits())
+    {
+        if let Some(old) = record.edit.predecessor() {
+            let known = deployed.predecessors.entry(record.service.clone());
+            known.or_default().insert(old.clone());
+        }
+    }
+    needed.extend(deployed.predecessors.values().flatten());
     deployed.services.retain(|name, _| needed.contains(name));
     deployed.instances.retain(|name, _| needed.contains(name));
 

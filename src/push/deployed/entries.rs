@@ -6,7 +6,8 @@ use camino::{Utf8Path, Utf8PathBuf};
 
 use crate::compose::sources::Sources;
 use crate::mesh::{FileContent, FileDeclaration, FilePath, Mesh, SecretSource, Service};
-use crate::state::deployed::{Deployed, ServiceEntry, SettingsEntry};
+use crate::state::deployed::{Deployed, ServiceEntry, SettingsEntry, Uncommitted};
+use crate::types::ServiceName;
 
 pub(in crate::push) fn of_service(
     mesh: &Mesh,
@@ -28,6 +29,7 @@ pub(in crate::push) fn of_service(
         templates: texts(paths.map(|path| Utf8Path::new(path.as_str())), sources),
         policy: mesh.policies.get(&service.name).cloned(),
         service,
+        uncommitted: None,
     }
 }
 
@@ -75,7 +77,12 @@ pub(in crate::push) fn add_secrets(deployed: &mut Deployed, mesh: &Mesh, sources
 }
 
 /// Proposes each part of `mesh` that differs from its deployed entry.
-pub(super) fn propose(deployed: &mut Deployed, mesh: &Mesh, sources: &dyn Sources, push: u64) {
+pub(super) fn propose(
+    deployed: &mut Deployed,
+    (mesh, sources): (&Mesh, &dyn Sources),
+    mut uncommitted: BTreeMap<ServiceName, Uncommitted>,
+    push: u64,
+) {
     deployed.settings.propose(of_settings(mesh, sources), push);
     add_secrets(deployed, mesh, sources);
     for (name, node) in &mesh.nodes {
@@ -84,6 +91,10 @@ pub(super) fn propose(deployed: &mut Deployed, mesh: &Mesh, sources: &dyn Source
     }
     for service in mesh.services.values().filter(|one| !one.nodes.is_empty()) {
         let slot = deployed.services.entry(service.name.clone()).or_default();
-        slot.propose(of_service(mesh, service, sources), push);
+        let entry = ServiceEntry {
+            uncommitted: uncommitted.remove(&service.name),
+            ..of_service(mesh, service, sources)
+        };
+        slot.propose(entry, push);
     }
 }

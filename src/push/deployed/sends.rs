@@ -4,16 +4,34 @@ use super::entries::propose;
 use super::notes::{CurrentSecrets, NoteCache};
 use crate::push::batch::Send;
 use crate::push::run::Run;
+use crate::state::deployed::Uncommitted;
 use crate::state::notes::ReleaseNotes;
 use crate::state::sent::Machine;
+use crate::types::ServiceName;
 
 impl Run<'_> {
     /// Follows the settling, so that no proposal of an interrupted push is replaced before its result is known.
     pub fn propose_entries(&mut self) {
         let (inputs, push) = (self.inputs, self.state.push);
         if inputs.deploy.scope.restarted().is_none() && !inputs.remote.machines.is_dry_run() {
-            let deployed = &mut self.state.record.deployed;
-            propose(deployed, inputs.mesh, inputs.sources.as_ref(), push);
+            let names = inputs.mesh.services.keys();
+            let uncommitted =
+                names.filter_map(|name| Some((name.clone(), self.uncommitted(name)?)));
+            let uncommitted = uncommitted.collect();
+            let (deployed, sources) = (&mut self.state.record.deployed, inputs.sources.as_ref());
+            propose(deployed, (inputs.mesh, sources), uncommitted, push);
+        }
+    }
+
+    /// The uncommitted changes in the version that this push gives the service.
+    fn uncommitted(&self, name: &ServiceName) -> Option<Uncommitted> {
+        let stored = self.state.deployments.services.get(name);
+        if stored.is_some_and(|stored| stored.rollback.is_some_and(|rollback| rollback.lasts)) {
+            None
+        } else if self.inputs.keeping.keeps(name) {
+            self.state.record.entry(name)?.uncommitted.clone()
+        } else {
+            self.inputs.deploy.working_copy.uncommitted(name)
         }
     }
 

@@ -21,9 +21,9 @@ use crate::push::isolation::changes::{Comparison, new_files};
 use crate::push::versions::{Catalog, Record};
 use crate::state::manifest::ServiceManifest;
 use crate::state::notes::Note;
-use crate::state::version::Version;
+use crate::state::version::{Destination, Origin, Version};
 use crate::store::{State, Store, StoreError};
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Digest, NodeName, ServiceName};
 
 /// The notes for releases that had none.
 pub(super) type NewNotes = Vec<(NodeName, ServiceName, Note)>;
@@ -92,7 +92,10 @@ pub(crate) fn adopt(
                 .as_ref()
                 .and_then(|one| comparison.render(service, one));
             let mut note = Note::default();
-            for possible in candidates.values().filter(|one| has_files_of(held, one)) {
+            let declaration = (&mesh, &state.deployments.images);
+            let declared = composer.versions.get(declaration, service, None).ok();
+            let possible = candidates.values().filter(|one| has_files_of(held, one));
+            for possible in possible.chain(declared.iter().filter(|_| version.is_none())) {
                 let read = secrets.read_by(service, possible).into_iter();
                 note.secrets.extend(read.map(|name| (name.clone(), None)));
             }
@@ -205,7 +208,7 @@ fn find_version(
     comparison: Comparison<'_>,
     service: &Service,
     held: &ServiceManifest,
-    candidates: &BTreeMap<crate::types::Digest, Arc<Version>>,
+    candidates: &BTreeMap<Digest, Arc<Version>>,
     catalog: &Catalog,
 ) -> Option<Arc<Version>> {
     let (name, world) = (&service.name, comparison.world);
@@ -224,7 +227,7 @@ fn find_version(
         return Some(Arc::clone(version));
     }
 
-    let distance = |version| {
+    let distance = |version: &Arc<Version>| {
         let distance = comparison.distance(service, held, version);
         distance.unwrap_or(usize::MAX)
     };
@@ -238,7 +241,12 @@ fn find_version(
     let to_declared = declared.as_ref().map_or(usize::MAX, distance);
     let least = ranked.iter().map(|(distance, _)| *distance).min();
     if least.is_none_or(|least| to_declared < least) {
-        return declared.as_ref().ok().filter(|_| to_declared == 0).cloned();
+        let declared = declared.ok()?;
+        if to_declared == 0 {
+            return Some(declared);
+        }
+        let rebuilt = Arc::new(with_delivered_sources(&declared, name, held));
+        return (distance(&rebuilt) == 0).then_some(rebuilt);
     }
     ranked.retain(|(distance, _)| Some(*distance) == least);
     if least != Some(0) && ranked.len() > 1 {
@@ -249,6 +257,26 @@ fn find_version(
         [(_, version)] | [(0, version), ..] => Some(Arc::clone(version)),
         _ => None,
     }
+}
+
+/// An earlier grid dropped the versions of a service whose successor waited, but the store has the files of its release.
+fn with_delivered_sources(
+    declared: &Version,
+    name: &ServiceName,
+    held: &ServiceManifest,
+) -> Version {
+    let delivered = held.files.iter().map(|file| (file.path.as_str(), file));
+    let (delivered, mut version) = (BTreeMap::from_iter(delivered), declared.clone());
+    for file in &mut version.definition.files {
+        if let Destination::Release(path) = &file.path
+            && let Origin::Source { sha256, size, .. } = &mut file.content
+            && let Some(found) = delivered.get(format!("services/{name}/{path}").as_str())
+        {
+            (*sha256, *size) = (found.sha256, found.size);
+            version.id = Digest::of(format!("{} {sha256}", version.id).as_bytes());
+        }
+    }
+    version
 }
 
 /// The services whose settings in the checkout are not those from which `held` was rendered.

@@ -12,6 +12,7 @@ mod deployed_mesh;
 mod document_root;
 mod first_loads;
 mod frozen_versions;
+pub(crate) mod hotfixes;
 mod kept_service;
 mod left_out;
 mod open_paths;
@@ -45,7 +46,7 @@ use crate::compose::{Composer, with_recorded};
 use crate::mesh::{CheckoutState, Mesh};
 use crate::state::version::Version;
 use crate::store::StoreError;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Digest, Finding, NodeName, ServiceName};
 
 /// The changes that a push delivers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -105,6 +106,17 @@ pub(super) struct Keeping<'a> {
     pub with_unreadable_secrets: BTreeSet<ServiceName>,
 }
 
+/// The inputs of a push before anything is kept.
+pub(super) struct Checkout<'a> {
+    pub mesh: &'a Mesh,
+    pub deploy: &'a DeployOptions,
+    pub composer: &'a Composer,
+    pub sources: &'a Arc<dyn Sources>,
+    pub note: &'a dyn Fn(Finding),
+    /// Whether neither this computer nor a machine has that image of the service.
+    pub is_image_lost: &'a dyn Fn(&StoredState<'_>, &ServiceName, Digest) -> bool,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct KeepingProgress {
     pub restrictions: ScheduleInput<Arc<Restrictions>>,
@@ -126,13 +138,13 @@ impl<'a> Keeping<'a> {
         }
     }
 
-    /// `inputs` have the checkout, and `mesh` is that without the placements that wait.
+    /// `mesh` is the checkout's, without the placements that wait.
     pub fn decide(
         mesh: &'a Mesh,
-        inputs: &super::Inputs<'_>,
+        inputs: &Checkout<'_>,
         state: &mut StoredState<'_>,
     ) -> Result<Self, StoreError> {
-        let deploy = &inputs.deploy;
+        let deploy = inputs.deploy;
         let mut keeping = Self {
             scope: deploy.scope.clone(),
             recovers: deploy.recovers,
@@ -141,9 +153,10 @@ impl<'a> Keeping<'a> {
         if deploy.works_from_record() {
             whole_mesh::keep_all(&mut keeping, inputs, state)?;
         } else {
-            let composer = Composer::new(mesh, Arc::clone(&inputs.sources));
+            let composer = Composer::new(mesh, Arc::clone(inputs.sources));
             let mut holds = frozen_versions::refusals(&composer, mesh, state)?;
             holds.extend(rollbacks::refusals(&composer, mesh, state));
+            holds.extend(deploy.working_copy.refusals(&state.record));
             absent::record_exposures(mesh, state);
             let absent = Absent::find(mesh, false, state);
             let world = state.world(mesh);
@@ -154,7 +167,7 @@ impl<'a> Keeping<'a> {
             }
             selection::hold_refused(&mut keeping, &composer, (deploy, &absent), state)?;
         }
-        let sources = with_recorded(keeping.mesh(), Arc::clone(&inputs.sources));
+        let sources = with_recorded(keeping.mesh(), Arc::clone(inputs.sources));
         keeping.with_unreadable_secrets = secrets::unknown(&keeping, sources.as_ref(), state);
         Ok(keeping)
     }

@@ -73,7 +73,7 @@ impl Refusal {
     }
 }
 
-/// The refusals of a plain push. `holds` are those of freezes and rollbacks, which need more of the store than a rule has.
+/// The refusals of a plain push. `holds` are those of freezes, rollbacks and hotfixes, which need more of the store than a rule has.
 pub(super) fn find(
     composer: &Composer,
     world: &World<'_>,

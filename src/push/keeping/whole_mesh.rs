@@ -8,11 +8,9 @@ use super::kept_service::{self, Course, KeptService};
 use super::refusals::{self, Effect};
 use super::secrets::reads_unreadable_secret;
 use super::selection::with_routes;
-use super::{Keeping, Scope, connections, frozen_versions};
+use super::{Checkout, Keeping, Scope, connections, frozen_versions};
 use crate::compose::is_equivalent;
 use crate::mesh::{CheckoutState, Mesh, Service};
-use crate::push::images::execution::is_lost;
-use crate::push::inputs::Inputs;
 use crate::push::stored_state::StoredState;
 use crate::push::versions::{Catalog, missing_file};
 use crate::store::StoreError;
@@ -20,10 +18,10 @@ use crate::types::{FindingKind, ServiceName};
 
 pub(super) fn keep_all(
     keeping: &mut Keeping<'_>,
-    inputs: &Inputs<'_>,
+    inputs: &Checkout<'_>,
     state: &mut StoredState<'_>,
 ) -> Result<(), StoreError> {
-    let (checkout, deploy, catalog) = (keeping.declared, &inputs.deploy, state.catalog()?);
+    let (checkout, deploy, catalog) = (keeping.declared, inputs.deploy, state.catalog()?);
     let DeployedMesh {
         mut mesh,
         mut from_checkout,
@@ -50,7 +48,7 @@ pub(super) fn keep_all(
                 let text = format!(
                     "{name} gets the version of this checkout, because the store lacks {loss}"
                 );
-                inputs.note_once(FindingKind::General.warning(text).of(name));
+                (inputs.note)(FindingKind::General.warning(text).of(name));
                 replaced.insert(name.clone());
             }
         }
@@ -115,7 +113,7 @@ fn take_service(mesh: &mut Mesh, checkout: &Mesh, name: &ServiceName) {
 /// The services that only waited with a failed version of `rolled_back`, and that the checkout declares as tried.
 fn released(
     rolled_back: &BTreeSet<ServiceName>,
-    inputs: &Inputs<'_>,
+    inputs: &Checkout<'_>,
     state: &StoredState<'_>,
     catalog: &Catalog,
 ) -> BTreeSet<ServiceName> {
@@ -144,7 +142,7 @@ fn released(
 fn find_loss(
     mesh: &Mesh,
     (name, kept): (&ServiceName, &KeptService),
-    inputs: &Inputs<'_>,
+    inputs: &Checkout<'_>,
     state: &mut StoredState<'_>,
 ) -> Result<Option<String>, StoreError> {
     let is_placed = mesh
@@ -172,11 +170,11 @@ fn find_loss(
         return Ok(None);
     };
     state.before_contact()?;
-    Ok(is_lost(inputs, state, name, id).then(|| "the image of the deployed one".to_owned()))
+    Ok((inputs.is_image_lost)(state, name, id).then(|| "the image of the deployed one".to_owned()))
 }
 
 /// Whether the checkout has the deployed version, apart from the ID of its image.
-fn is_declared(name: &ServiceName, kept: &KeptService, inputs: &Inputs<'_>) -> bool {
+fn is_declared(name: &ServiceName, kept: &KeptService, inputs: &Checkout<'_>) -> bool {
     let (checkout, versions) = (inputs.mesh, &inputs.composer.versions);
     let service = checkout.services.get(name);
     service

@@ -90,7 +90,16 @@ pub(in crate::push) fn record_versions(
         Some(current) => current.contains(&service.name),
         None => is_current(survey, service, node),
     };
-    catalog.retain(|name| mesh.services.contains_key(name) || inputs.keeping.keeps(name));
+    let edits = state
+        .deployments
+        .data
+        .edits
+        .iter()
+        .filter(|one| one.waits());
+    let awaited: BTreeSet<_> = edits.filter_map(|one| one.edit.predecessor()).collect();
+    catalog.retain(|name| {
+        mesh.services.contains_key(name) || inputs.keeping.keeps(name) || awaited.contains(name)
+    });
     let declared = declared_versions(inputs, state);
     let limit = |version: &Version| SizeLimit::of(version, false, inputs.hooks.has_small_store);
     let differing = declared.iter().filter_map(|(service, version)| {

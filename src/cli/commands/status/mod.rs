@@ -114,6 +114,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         reading: &reading,
         composer: Composer::new(&loaded.mesh, sources),
         today: context.today,
+        author: crate::cli::ui::clean(&context.holder("").who),
         selected,
         is_detailed: arguments.names_one_machine(),
         records,
