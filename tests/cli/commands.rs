@@ -476,7 +476,7 @@ fn issue_rotate_and_revoke_are_deployed_by_next_push() {
     $ grid issue accounts/report --outside
     minted accounts/report, generation 1; the next push grants access, and `grid provisions accounts/report --show-secrets` prints the credentials
     behind now: atlas
-    ! next: deploy the change with `grid push --behind`
+    ! next: deploy the change with `grid push --keep-versions`
     $ grid provisions
     ACCOUNT           GENERATION  STATE  GRANTED ON  USED ON
     accounts/billing  1           live   atlas       borealis
@@ -519,7 +519,7 @@ fn issue_rotate_and_revoke_are_deployed_by_next_push() {
     $ grid issue accounts/billing
     minted accounts/billing, generation 4
     behind now: atlas
-    ! next: deploy the change with `grid push --behind`
+    ! next: deploy the change with `grid push --keep-versions`
     $ grid push --behind
     try  push 6  maria@lap3
     round 0  atlas     flushed  grants of accounts: +billing (generation 4)  sent [TIME] s, loaded accounts

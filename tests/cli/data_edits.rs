@@ -228,18 +228,21 @@ fn a_service_returns_from_a_revocation_without_the_edit_that_waits() {
 }
 
 #[test]
-fn a_recovery_names_the_path_that_an_unpushed_edit_drops() {
+fn a_recovery_keeps_the_path_that_an_unpushed_edit_drops() {
     let bench = deployed("['uploads/']");
     bench.file(&of_app("uploads/photo"), "mine");
     bench.grid(&["backup", "--all", "backups"]).exits(0);
     bench.edit("['uploads/']", "['media/']");
     bench.edit("'v2'", "'v3'");
     std::fs::remove_dir_all(bench.path("m")).unwrap();
-    let recover = || bench.grid(&["restore", "--all", "backups", "--yes"]);
-    recover().exits(4).prints("add it to `persist`");
-    bench.edit("['media/']", "['media/', 'uploads/']");
-    recover().exits(0);
-    assert_runs(&bench, "v3");
+    bench
+        .grid(&["restore", "--all", "backups", "--yes"])
+        .exits(0);
+    assert_runs(&bench, "v2");
+    bench
+        .grid(&["push", "--all"])
+        .exits(4)
+        .prints("uploads/photo");
 }
 
 #[test]
@@ -250,7 +253,7 @@ fn a_rollback_that_is_the_first_to_meet_the_edit_keeps_the_files() {
     bench
         .grid(&["rollback", "app"])
         .exits(0)
-        .prints("uploads/photo");
+        .prints("`persist` of app");
     assert_runs(&bench, "v1");
 }
 
@@ -277,11 +280,11 @@ fn a_path_that_is_still_empty_stays_until_the_rollback_ends() {
     bench.edit("['uploads/']", "['media/']");
     bench.edit("'v2'", "'v3'");
     bench.grid(&["rollback", "app"]).exits(0);
-    let push = || bench.grid(&["push", "--all"]).exits(0);
-    push().prints("until its rollback ends");
+    let push = || bench.grid(&["push", "--all"]);
+    push().exits(4).prints("until its rollback ends");
     assert!(bench.path(&of_app("uploads")).is_symlink());
-    bench.edit("'v3'", "'v4'");
-    push();
+    bench.grid(&["rollback", "app", "--end"]).exits(0);
+    push().exits(0);
     assert!(!bench.path(&of_app("uploads")).is_symlink());
 }
 
@@ -388,14 +391,11 @@ fn a_name_that_returns_to_the_declaration_is_a_new_service() {
     bench.file(photo, "mine");
     bench.grid(&["backup", "--all", "backups"]).exits(0);
     bench.edit("[services.shop]", "[services.app]");
-    for command in [
-        &["restore", "--all", "backups", "--yes"][..],
-        &["push", "--all"],
-    ] {
-        let result = bench.grid(command).exits(4);
-        result.prints("`renamed_from = \"shop\"`");
-        assert_eq!(bench.read(photo), "mine");
-    }
+    let recovery = bench.grid(&["restore", "--all", "backups", "--yes"]);
+    recovery.exits(4).prints("shop keeps the live data");
+    let push = bench.grid(&["push", "--all"]).exits(4);
+    push.prints("`renamed_from = \"shop\"`");
+    assert_eq!(bench.read(photo), "mine");
 }
 
 #[test]
@@ -439,8 +439,13 @@ fn a_revoked_or_lost_service_is_not_taken_for_the_successor_of_a_removed_one() {
                 _ => {}
             }
             let recovery = ["restore", "--all", "backups", "--yes"];
-            let result = bench.grid(&recovery).exits(4);
-            result.prints("failed to restore blog: it is no longer declared");
+            let result = bench.grid(&recovery);
+            // Only that push has removed `blog`.
+            if event == "lost, pushed" {
+                result.exits(4).prints("failed to restore blog");
+            } else {
+                result.exits(0);
+            }
             assert_eq!(bench.read(&of_app("uploads/photo")), "mine");
         } else {
             bench.grid(&["revoke", "db/app", "--yes"]).exits(0);

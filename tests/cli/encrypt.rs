@@ -94,6 +94,7 @@ fn a_refused_address_stops_neither_a_new_account_nor_a_rollback() {
         bench.grid(&["push", "--all"]).exits(4).prints(NOTE);
         assert_eq!([read("version"), read("bindings/db/host")], ["first", host]);
         bench.edit("[mesh]", "[mesh]\nencrypt = false");
+        bench.grid(&["rollback", "app", "--end"]).exits(0);
         bench.grid(&["push", "--all"]).exits(0);
         assert_eq!(read("bindings/db/host"), "data.invalid");
     }

@@ -290,12 +290,13 @@ fn a_rollback_lasts_under_the_last_pushed_version_and_the_operators() {
                 grid(&bench, "push --keep-versions").exits(0);
                 for declared in [pushed, laptop] {
                     write(&bench, &format!("{declared} side1"));
-                    grid(&bench, "push --all").exits(0);
+                    let is_held = pushed != "bad" && declared == "edited";
+                    grid(&bench, "push --all").exits(if is_held { 4 } else { 0 });
                     assert_eq!(running(&bench), "app1 side1", "{policy} {pushed} {laptop}");
                 }
                 write(&bench, "app3 side1");
                 // The rollback of `bad` has only withdrawn it.
-                if pushed != "bad" {
+                if pushed != "bad" && laptop != "app1" {
                     grid(&bench, "push --behind").exits(4);
                     grid(&bench, "rollback app --end").exits(0);
                 }

@@ -124,13 +124,22 @@ fn an_emergency_command_is_not_the_push_that_later_checkouts_are_compared_with()
             let arguments: Vec<_> = command.split(' ').collect();
             clones.bench.grid_with(("GRID_STORE", "store"), &arguments)
         };
+        let end_rollback = || {
+            if command == "rollback web" {
+                let arguments = ["--mesh", "origin/ops", "rollback", "web", "--end"];
+                let seen = clones.bench.grid_with(("GRID_STORE", "store"), &arguments);
+                seen.exits(0);
+            }
+        };
         let apply = "[services.web]\napply = ['true']";
         clones.commit("origin", "[services.web]", apply);
         clones.push("origin", 0, "web1 db1 page1");
         clones.git("clone", "pull");
         clones.commit("origin", "web1", "web2");
         clones.push("origin", 0, "web2 db1 page1");
-        run("clone").exits(if command == "restart web" { 0 } else { 7 });
+        run("clone").exits(0);
+        end_rollback();
+        clones.push("origin", 0, "web2 db1 page1");
         clones.git("clone", "pull");
         clones.git("clone", "switch -c local");
         clones.commit("clone", "web2", "web9");
@@ -142,6 +151,7 @@ fn an_emergency_command_is_not_the_push_that_later_checkouts_are_compared_with()
         };
         clones.push("origin", 0, &format!("{web} db1 page1"));
         clones.commit("origin", "web2", "web3");
+        end_rollback();
         clones.push("origin", 0, "web3 db1 page1");
     }
 }
@@ -198,7 +208,12 @@ fn a_recovery_from_a_stale_clone_takes_the_advised_flag() {
     let recover = "--mesh job/ops restore --all safe --yes";
     run(recover).exits(7).prints("add `--older`");
     run(&format!("{recover} --older")).exits(0);
-    assert_eq!(clones.bench.read("machine/current/services/db/a"), "db2");
+    let deployed = |name| {
+        clones
+            .bench
+            .read(&format!("machine/current/services/{name}/a"))
+    };
+    assert_eq!(["web", "db"].map(deployed), ["web2", "db1"]);
 }
 
 #[test]

@@ -25,7 +25,11 @@ fn in_each_state(states: &[&str], case: impl Fn(&Mesh<'_>)) {
 
 /// `emergency` updates the files that it is meant to change. The checkout has undeployed code of both services.
 fn play(emergency: impl Fn(&Mesh<'_>, &mut Delivered)) {
-    in_each_state(&STATES, |mesh| {
+    play_in(&STATES, emergency);
+}
+
+fn play_in(states: &[&str], emergency: impl Fn(&Mesh<'_>, &mut Delivered)) {
+    in_each_state(states, |mesh| {
         mesh.write("side", "v3");
         let mut expected = mesh.delivered();
         emergency(mesh, &mut expected);
@@ -136,16 +140,20 @@ fn a_restart_applies_only_its_service() {
 #[test]
 fn a_rollback_delivers_the_first_version() {
     require!("faketime");
-    play(|mesh, expected| {
-        let (service, machine) = mesh.patient();
-        mesh.grid(&format!("rollback {service}"));
-        expected.insert(format!("{machine}/{service}/code"), "v1".to_owned());
-        assert_eq!(mesh.read("applied").trim(), service);
-        // A plain push would now wait for this rollback.
-        if mesh.state == "revoked" {
-            mesh.write("side", "v1");
-        }
-    });
+    // In `renamed`, 0.2.0 has dropped the versions of `app`.
+    play_in(
+        &["waiting", "lost", "revoked", "rolled-back"],
+        |mesh, expected| {
+            let (service, machine) = mesh.patient();
+            mesh.grid(&format!("rollback {service}"));
+            expected.insert(format!("{machine}/{service}/code"), "v1".to_owned());
+            assert_eq!(mesh.read("applied").trim(), service);
+            // A plain push would now wait for this rollback.
+            if mesh.state == "revoked" {
+                mesh.write("side", "v1");
+            }
+        },
+    );
 }
 
 #[test]

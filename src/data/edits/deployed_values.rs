@@ -50,7 +50,7 @@ pub(crate) fn with_deployed_values(
 }
 
 /// The services that still run under a former name, with the settings of their successors.
-fn predecessors(declared: &Mesh, state: &State) -> impl Iterator<Item = Service> {
+fn predecessors<'a>(declared: &'a Mesh, state: &'a State) -> impl Iterator<Item = Service> {
     let waiting = state
         .deployments
         .data

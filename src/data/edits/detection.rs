@@ -65,14 +65,17 @@ pub(crate) fn find(
         }
         let mut names = std::iter::once(&service.name).chain(service.renamed_from.iter().rev());
         let absent = || names.find(|name| record.entry(name).is_some());
-        match deployed_name(&state.fleet, service).or_else(absent) {
-            Some(holder) => {
-                suspects.extend(detector.dropped_paths(service, holder));
-                suspects.extend(detector.switched_databases(service, holder));
-                suspects.extend(detector.added_machines(service, holder));
-                suspects.extend(detector.relocated_broker(service));
-            }
-            None => suspects.extend(detector.replacements(service)),
+        let running = deployed_name(&state.fleet, service);
+        let holder = running.or_else(absent);
+        if let Some(holder) = holder {
+            suspects.extend(detector.dropped_paths(service, holder));
+            suspects.extend(detector.switched_databases(service, holder));
+            suspects.extend(detector.added_machines(service, holder));
+            suspects.extend(detector.relocated_broker(service));
+        }
+        // Another service may take the name of an unassigned one.
+        if running.is_none() && holder.is_none_or(|name| record.instances(name).next().is_none()) {
+            suspects.extend(detector.replacements(service));
         }
     }
     let records = state.deployments.data.edits.iter();

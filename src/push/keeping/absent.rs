@@ -35,8 +35,11 @@ pub(crate) fn deployed_exposures(mesh: &Mesh, state: &State) -> BTreeSet<String>
         .collect()
 }
 
-pub(super) fn record_exposures(mesh: &Mesh, state: &mut StoredState<'_>) {
-    let exposures = deployed_exposures(mesh, state);
+pub(super) fn record_exposures(meshes: &[&Mesh], state: &mut StoredState<'_>) {
+    let exposures = meshes
+        .iter()
+        .flat_map(|mesh| deployed_exposures(mesh, state));
+    let exposures: BTreeSet<_> = exposures.collect();
     if exposures != state.deployments.data.exposures {
         state.edit_data(|records| records.exposures = exposures);
     }

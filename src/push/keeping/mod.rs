@@ -157,7 +157,7 @@ impl<'a> Keeping<'a> {
             let mut holds = frozen_versions::refusals(&composer, mesh, state)?;
             holds.extend(rollbacks::refusals(&composer, mesh, state));
             holds.extend(deploy.working_copy.refusals(&state.record));
-            absent::record_exposures(mesh, state);
+            absent::record_exposures(&[mesh], state);
             let absent = Absent::find(mesh, false, state);
             let world = state.world(mesh);
             keeping.refusals = refusals::find(&composer, &world, (deploy, &absent), holds);

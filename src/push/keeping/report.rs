@@ -6,6 +6,7 @@ use std::sync::Arc;
 use jiff::civil::Date;
 
 use super::{Keeping, KeepingProgress};
+use crate::compose::rules::services::Wait;
 use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
 use crate::push::PushOptions;
@@ -124,14 +125,38 @@ impl Keeping<'_> {
         match (problem.kind, &problem.service) {
             (ProblemKind::Halted | ProblemKind::Unfinished, Some(name)) => {
                 let rollout = report.rollouts.get(name);
-                !self.holds_version(name)
+                // A recovery starts what ran, and leaves an earlier halt as it is.
+                let halt = rollout.and_then(|rollout| rollout.halted.as_ref());
+                let is_earlier = self.recovers && halt.is_some_and(|halt| halt.push < report.push);
+                (!self.holds_version(name) && !is_earlier)
                     || rollout.is_some_and(|rollout| !rollout.pending_restarts.is_empty())
+            }
+            (ProblemKind::Data | ProblemKind::Waits, Some(name))
+                if self.is_lost(name, problem, report) =>
+            {
+                false
             }
             (ProblemKind::OnHold | ProblemKind::Data | ProblemKind::Waits, _) => {
                 self.scope.restarted().is_none()
             }
             _ => true,
         }
+    }
+
+    /// Whether `problem` concerns an instance that has lost its machine's data, which only a restore can start.
+    fn is_lost(&self, name: &ServiceName, problem: &OpenProblem, report: &Report) -> bool {
+        let node = problem.node.as_ref().or(problem.data_node.as_ref());
+        let Some((node, kept)) = node.zip(self.services.get(name)) else {
+            return false;
+        };
+        let waiting = report.waiting.get(node).and_then(|all| all.get(name));
+        // A service that waits for its own grant waits for its data.
+        let awaits_data =
+            waiting.is_some_and(|one| matches!(&one.wait, Wait::Grant(all) if all.contains(name)));
+        !self.recovers
+            && !self.scope.rolls_back(name)
+            && !kept.holders.contains(node)
+            && awaits_data
     }
 
     /// The machines that a plain push would change, apart from those that the report names already.

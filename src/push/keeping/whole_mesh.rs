@@ -58,7 +58,7 @@ pub(super) fn keep_all(
     kept_service::drop_unused_providers(&mut mesh, &kept, state);
 
     if deploy.scope.restarted().is_none() {
-        record_exposures(&mesh, state);
+        record_exposures(&[&mesh, checkout], state);
         let mut found = deploy.refusals.clone();
         if deploy.recovers {
             // These concern the files of the checkout.

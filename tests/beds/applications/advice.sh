@@ -193,6 +193,7 @@ expect 2 versions
 seen "the probe advised the rollback of a version that crashes every eight seconds"
 
 release app 3
+grid 0 rollback app --end
 edit "s/^web = { /&haproxy = ['http-request return status 503 content-type text\/plain string \"Back if done\"'], /"
 grid 0 push --behind
 says "answered with status 503"

@@ -95,6 +95,7 @@ test_halt() {
   grid 0 rollback app
   serves v2 first second third
   expect 3 runs build
+  grid 0 rollback app --end
   seen "a halt stopped one early build and deleted another; a later rollback needed no build"
 }
 

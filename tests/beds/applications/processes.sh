@@ -140,6 +140,7 @@ get one :8000 >/dev/null
 seen "processes and ports follow the active version, through a reboot and a rollback"
 
 declare_app
+grid 0 rollback app --end
 grid 0 push --all
 expect "" units one
 declare_app "$worker" 'check = ["false"]'

@@ -338,6 +338,7 @@ apply = ["sh", "-c", "! grep -q steady version || touch /srv/gates/worker"]
 run.main = { command = ["sh", "worker.sh"], systemd.Service.TimeoutStopSec = "1h" }
 END
 release steady
+grid 0 rollback tasks --end
 grid 0 push --behind
 open_gate worker
 release crashing

@@ -111,6 +111,7 @@ for edit in database provider removed-provider; do
   shop_runs 1
   grid 4 push --behind
   shop_runs 1
+  grid 0 rollback shop --end
 done
 # The files keep shop from starting in the first push of the recovery.
 edit=recovery

@@ -205,6 +205,7 @@ stopped_processes() {
   says "blog.worker is in \`stopped\`, but runs again on one"
   expect active unit blog.worker.service ActiveState
   edit '/^.services.blog.$/{n;s/worker/mailer/}'
+  grid 0 push --keep-versions
   grid 0 rollback blog
   says "blog.mailer is in \`stopped\`, but the version on one has no process of that name"
   seen "a check that undid the stop, and a version without the process, were named"

@@ -295,6 +295,7 @@ says "the configuration in ${tuning%/*}/by-hand.conf, line 1 is invalid"
 at box rm "${tuning%/*}/by-hand.conf"
 grid 0 status --probe --exit-code
 expect "$before" postgresql_start
+grid 0 rollback db --end
 seen "an invalid setting in another file failed only the probe; an admin without the privilege passed its check"
 
 declare_indirect() { # INCLUDED COPIED NEIGHBOUR

@@ -268,6 +268,7 @@ exemptions() {
   grid 4 rollback shop
   silent "held back"
   lacks borealis services/shop/code
+  grid 0 rollback shop --end
   push
   seen 'a cut, a rollback and `wait = false` were not held back, and `test_login = false` ended the test'
 }

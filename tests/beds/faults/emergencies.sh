@@ -85,7 +85,11 @@ deployed shop/shop.env | grep -q payment-key || fail "the rollback lacks the sto
 export MAIL_KEY=mail-key
 grid 0 push --all
 expect "shop1 blog1" versions
-deploy 0 shop3
+deploy 4 shop3
+says "grid rollback shop --end"
+expect "shop1 blog1" versions
+in_clone laptop grid 0 rollback shop --end
+grid 0 push --behind
 expect "shop3 blog1" versions
 seen "CI kept the rollback, and then delivered the fix"
 

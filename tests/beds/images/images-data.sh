@@ -172,6 +172,7 @@ $(redis_provider 6383)"
   expect 2 rows_set_aside /app/db/late
   write 3
   edit_mesh 's,:memory:,/app/db/late,; s/port = 80,/port = 81,/'
+  grid 0 rollback app --end
   grid 4 push --all --accept-data app
   says "rolled back"
   expect 3 rows_set_aside /app/db/late
@@ -239,6 +240,7 @@ END
   at box umount $aside
   { add latest && at box find $aside -path '*/web/uploads/*' -type f -printf '%f\n'; } | sort -u >"$B/uploads"
   edit_mesh "s/v3/v5/; \$a $line"
+  grid 0 rollback app --end
   grid 0 push --all
   silent "a crash or reboot"
   expect "$(xargs <"$B/uploads")" in_app 'ls /uploads'

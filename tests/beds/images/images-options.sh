@@ -207,6 +207,7 @@ END
   grid 0 rollback app
   echo first >"$MESH/base/www/photos/sample" && release v1
   options
+  grid 0 rollback app --end
   grid 0 push --all
   expect upload in_app 'cat /www/photos/file'
   seen "the files of a version that was rolled back did not outrank the mount's uploads"

@@ -233,6 +233,7 @@ seen "came back after a reboot, and a new machine got the image from the first"
 
 sed -i 's|^nodes = .*|nodes = ["box"]|; s|^persist = \[|&"/uploads/", |' "$MESH/mesh.toml"
 release v3
+grid 0 rollback app --end
 grid 0 push --behind --accept-data app
 expect "" comm -23 <(sort "$B/uploads") <(at box ls /var/lib/grid/bed/data/app/uploads | sort)
 seen "a new volume took back the uploads that earlier deploys had set aside"

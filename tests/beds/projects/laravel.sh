@@ -107,6 +107,7 @@ seen "a deploy, a rotation and a rollback failed none of $(wc -l <"$B/requests")
 within 130 has_held_again
 grid 0 exec box --service app -- php artisan down
 expect 503 status /
+grid 0 rollback app --end
 deploy_style .third
 expect 503 status /
 grid 0 exec box --service app -- php artisan up

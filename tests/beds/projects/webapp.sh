@@ -192,6 +192,7 @@ survived "restarted"
 if is_full; then
   release v4
   sed -i 's/miscounting/counting/' "$MESH/app/server.py"
+  grid 0 rollback app --end
   "$GRID" --mesh "$MESH" push --behind >"$OUT" 2>&1 </dev/null &
   controller=$!
   within 300 is_activating web1 v4

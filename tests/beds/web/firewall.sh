@@ -223,6 +223,7 @@ former_ports() {
   grid 4 rollback search
   says "search listens on port 7700, so correct"
   refuses_strangers 7700
+  grid 0 rollback search --end
   seen "a rollback across a change of the port opens nothing"
 
   neighbour='[services.metrics]

@@ -88,6 +88,7 @@ release 200
 grid 0 push box
 grid 0 rollback app
 says "is deployed, but $problem"
+grid 0 rollback app --end
 release 201
 grid 0 push box
 release 503

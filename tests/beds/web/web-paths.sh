@@ -271,6 +271,7 @@ test_changes() {
   grid 0 push --behind
   grid 0 rollback api
   expect api1 fetch /api
+  grid 0 rollback api --end
   edit api "s/api2/api1/; s|/files/|/v2|"
   service files back files "under = 'front', paths = ['/files']"
   local closed="'http-request return status 503 content-type text/plain string \"Back soon\" hdr retry-after 600'"

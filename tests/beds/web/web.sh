@@ -145,6 +145,7 @@ fi
 if is_variant default several; then
   grid 0 rollback app
   survived "rolled back" v1
+  grid 0 rollback app --end
   for overlap in true false; do
     declare_site "$acme, overlap = $overlap"
     release "overlap-$overlap"

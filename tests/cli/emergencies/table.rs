@@ -46,7 +46,7 @@ pub fn has_third_version(team: &Team, machine: &str) -> bool {
     team.read(machine, "app/code").starts_with("v3")
 }
 
-/// Ends a rollback as `push` advises, or else with a correction.
+/// Ends a rollback as `push` advises. One that has only withdrawn a failed version needs a correction.
 pub fn end_rollback(team: &Team) {
     if team.push().all().contains(END_ROLLBACK) {
         team.grid(FULL, END_ROLLBACK).exits(0);
@@ -282,6 +282,10 @@ impl Table<'_> {
         }
         let code = team.grid(FULL, "move side b --yes").code();
         assert!([0, 4].contains(&code), "exit {code}");
+        // A move isolates no failed version, so the push that it advises completes it.
+        if team.bench.path("broken").exists() {
+            team.push().exits(4);
+        }
         self.assert_not_arrived();
         assert_eq!(team.machines_of("side"), ["b"]);
         assert_eq!(team.read("b", "side/notes/first"), "written");

@@ -78,6 +78,7 @@ class Driver:
             self.move_dns()
         self.operation, self.before, self.mesh = operation, self.mesh, self.mesh.after(operation)
         self.patience = 0
+        self.end_rollbacks()
         self.prepare()
         self.jobs.start_runs(self.before)
         start, faults = time.monotonic(), len(self.controller.injected)
@@ -100,6 +101,13 @@ class Driver:
             for service in self.mesh.services:
                 if "check" in service.keys and not service.rolled_back:
                     self.checker.record(Routine(service.identity, start, time.monotonic()))
+
+    def end_rollbacks(self) -> None:
+        """A rollback would hold the version that the operation releases."""
+        kept = {service.identity for service in self.mesh.services if service.rolled_back}
+        for service in self.before.services:
+            if service.rolled_back and service.identity not in kept:
+                self.expect(0, ["rollback", service.name, "--end"])
 
     def start_hosts(self) -> None:
         for host in set(self.mesh.machines.values()) - self.hosts.keys.keys():
