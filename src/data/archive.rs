@@ -18,6 +18,7 @@ use crate::delivery::sanitize;
 use crate::mesh::Recipient;
 use crate::state::data::SchemaVersion;
 use crate::store::age_header::check_recipient_count;
+use crate::types::crypto::AgeRecipient;
 use crate::types::{EnvironmentName, MeshName, NodeName, ServiceName};
 
 /// The kind of an archive of persistent paths.
@@ -118,7 +119,7 @@ impl<W: Write> Writer<W> {
         check_recipient_count(recipients.len())?;
         let keys = recipients
             .iter()
-            .map(|recipient| recipient.key.trim().parse::<age::x25519::Recipient>());
+            .map(|recipient| recipient.key.trim().parse::<AgeRecipient>());
         let keys = keys
             .collect::<Result<Vec<_>, _>>()
             .map_err(io::Error::other)?;

@@ -270,11 +270,11 @@ impl Detector {
 }
 
 /// A packet in foca's format: the header, then a count and the updates that fit.
-fn encode(header: &Header<MemberId>, updates: &[Member<MemberId>]) -> postcard::Result<Vec<u8>> {
-    let mut packet = postcard::to_stdvec(header)?;
+fn encode(header: &Header<MemberId>, updates: &[Member<MemberId>]) -> Result<Vec<u8>, DropReason> {
+    let mut packet = postcard::to_vec(header)?;
     let (mut count, mut body) = (0_u16, Vec::new());
     for update in updates {
-        let update = postcard::to_stdvec(update)?;
+        let update = postcard::to_vec(update)?;
         if packet.len() + size_of::<u16>() + body.len() + update.len() <= MAX_BODY_BYTES {
             count += 1;
             body.extend(update);

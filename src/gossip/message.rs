@@ -141,8 +141,14 @@ impl DropReason {
     }
 }
 
-impl From<postcard::Error> for DropReason {
-    fn from(_: postcard::Error) -> Self {
+impl<A, B> From<postcard::DeserializerError<A, B>> for DropReason {
+    fn from(_: postcard::DeserializerError<A, B>) -> Self {
+        Self::Malformed
+    }
+}
+
+impl<A, B> From<postcard::SerializerError<A, B>> for DropReason {
+    fn from(_: postcard::SerializerError<A, B>) -> Self {
         Self::Malformed
     }
 }

@@ -349,7 +349,7 @@ impl GossipNode {
 
     fn seal(&mut self, address: SocketAddr, message: &Message<'_>) {
         let salt = self.random.random::<u128>().to_le_bytes();
-        let plaintext = postcard::to_stdvec(message).ok();
+        let plaintext = postcard::to_vec(message).ok();
         match plaintext.and_then(|plaintext| self.keys.seal(plaintext, salt)) {
             Some(datagram) => self.outbox.push((address, datagram)),
             None => self.dropped.add(DropReason::TooLarge),

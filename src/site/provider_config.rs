@@ -16,6 +16,7 @@ use super::config::{ConfigError, invalid_identity};
 use super::tls::identity::{Identity, IdentityError, authorities};
 use crate::signals::providers::{FILE, ProvidersFile, ScrapeOptions, authorization};
 use crate::signals::site::{Site, SiteError};
+use crate::types::crypto::tls_provider;
 use crate::types::{LabelName, ProviderName, ScrapeUrl};
 
 type ReadFile<'a> = dyn FnMut(&Path) -> Result<Zeroizing<Vec<u8>>, ConfigError> + 'a;
@@ -125,7 +126,7 @@ impl TargetLoader<'_, '_> {
     }
 
     fn tls(&mut self, options: &ScrapeOptions) -> Result<ClientConfig, ConfigError> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(tls_provider());
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(invalid(&self.dir.join(FILE)))?

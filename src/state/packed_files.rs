@@ -44,7 +44,7 @@ impl PackedFiles {
                 install: file.install.as_ref().map(AbsolutePath::as_str),
             };
             // Writing numbers and strings to a vector cannot fail.
-            let _ = postcard::to_io(&row, &mut rows);
+            let _ = postcard::to_extend(&row, &mut rows);
             previous = path;
         }
         Self {

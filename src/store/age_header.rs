@@ -69,13 +69,13 @@ impl<R: Seek> Seek for AgeInput<R> {
 mod tests {
     use std::io::Write;
 
-    use age::x25519::Identity;
+    use crate::types::crypto::generate_age_key;
 
     use super::*;
 
     #[test]
     fn stream_with_a_thousand_recipients_opens() {
-        let (other, own) = (Identity::generate().to_public(), Identity::generate());
+        let (other, own) = (generate_age_key().to_public(), generate_age_key());
         let last = own.to_public();
         let recipients = std::iter::repeat_n(&other, 999).chain([&last]);
         let encryptor = age::Encryptor::with_recipients(recipients.map(|key| key as _)).unwrap();

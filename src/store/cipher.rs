@@ -6,7 +6,6 @@
 //! An attacker with the files sees row names, sizes and update frequency, and the times and recipients in `meta`. With
 //! write access, the attacker can restore an older version of a row, which the fence detects, but cannot forge one.
 
-use age::x25519;
 use chacha20poly1305::aead::{Aead as _, KeyInit as _, Payload};
 use chacha20poly1305::{XChaCha20Poly1305, XNonce};
 use zeroize::Zeroizing;
@@ -14,6 +13,7 @@ use zeroize::Zeroizing;
 use super::{Identity, IdentityError, StoreError};
 use crate::mesh::Recipient;
 use crate::types::RandomSource;
+use crate::types::crypto::AgeRecipient;
 
 const VERSION: u8 = 1;
 const NONCE_BYTES: usize = 24;
@@ -83,7 +83,7 @@ impl DataKey {
 
     /// Encrypts the data key for `recipients` with age.
     pub fn wrap(&self, recipients: &[Recipient]) -> Result<Vec<u8>, StoreError> {
-        let keys: Vec<x25519::Recipient> = recipients
+        let keys: Vec<AgeRecipient> = recipients
             .iter()
             .map(|recipient| {
                 let key = recipient.key.trim().parse();

@@ -9,14 +9,13 @@ use std::io::{self, BufRead as _, BufReader, BufWriter, Read, Write};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use age::x25519;
-
 use super::age_header::{AgeInput, check_recipient_count};
 use super::backend::{RowVisitor, Rows};
 use super::files::FILE_MODE;
 use super::vault::Vault;
 use super::{BackendError, Identity, Objects, StoreError};
 use crate::types::atomic_file::{self, StagedFile};
+use crate::types::crypto::AgeRecipient;
 
 const MAGIC: &str = "grid-store-export ";
 const VERSION: &str = "1\n";
@@ -86,7 +85,7 @@ fn encrypt<W: Write>(vault: &Vault<'_>, mut output: W) -> io::Result<age::stream
         .meta
         .recipients
         .iter()
-        .map(|recipient| recipient.key.parse::<x25519::Recipient>());
+        .map(|recipient| recipient.key.parse::<AgeRecipient>());
     let keys = keys
         .collect::<Result<Vec<_>, _>>()
         .map_err(io::Error::other)?;

@@ -19,6 +19,7 @@ use zeroize::Zeroizing;
 use self::protected::PassphraseSource;
 use super::files::{FILE_MODE, set_mode, write_new};
 use crate::types::Secret;
+use crate::types::crypto::generate_age_key;
 
 /// Text that marks a value as key material rather than a path.
 const KEY_MARKERS: [&str; 4] = [
@@ -121,7 +122,7 @@ impl Identity {
     /// Generates a random identity.
     pub fn generate() -> Self {
         Self {
-            first: x25519::Identity::generate(),
+            first: generate_age_key(),
             more: Vec::new(),
         }
     }
@@ -359,10 +360,11 @@ pub fn open_age_file(bytes: &[u8], identity: &Identity) -> Result<Secret, Identi
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::types::crypto::AgeRecipient;
     use std::os::unix::fs::PermissionsExt as _;
 
     fn ciphertext(identity: &Identity, plain: &[u8]) -> Vec<u8> {
-        let to: x25519::Recipient = identity.public().parse().unwrap();
+        let to: AgeRecipient = identity.public().parse().unwrap();
         age::encrypt(&to, plain).unwrap()
     }
 

@@ -6,6 +6,7 @@ mod address;
 pub(crate) mod atomic_file;
 pub(crate) mod child;
 pub(crate) mod command;
+pub(crate) mod crypto;
 mod digest;
 pub(crate) mod duration;
 mod etcd_url;

@@ -164,7 +164,11 @@ macro_rules! path {
 path!(
     /// A path relative to a release, or to a service's directory in a release.
     ReleasePath,
-    |text| if text.starts_with('/') { None } else { Some(text) },
+    |text| if text.starts_with('/') {
+        None
+    } else {
+        Some(text)
+    },
     "a path in a release must be relative"
 );
 path!(

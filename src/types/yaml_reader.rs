@@ -195,17 +195,22 @@ pub(crate) fn read_as(text: &str, dialect: Dialect) -> Result<Data, SyntaxError>
             .last()
             .is_some_and(|parent| parent.is_map && parent.items.len().is_multiple_of(2));
         let (value, anchor, size) = match event {
-            Event::SequenceStart(_, anchor, ref tag) | Event::MappingStart(_, anchor, ref tag) => {
+            Event::SequenceStart {
+                anchor_id, ref tag, ..
+            }
+            | Event::MappingStart {
+                anchor_id, ref tag, ..
+            } => {
                 open.push(Collection {
                     tag: dialect.merge_tag(tag.as_ref().map(|tag| tag.suffix())),
-                    is_map: matches!(event, Event::MappingStart(..)),
-                    anchor,
+                    is_map: matches!(event, Event::MappingStart { .. }),
+                    anchor: anchor_id,
                     items: Vec::new(),
                     before: total,
                 });
                 continue;
             }
-            Event::SequenceEnd | Event::MappingEnd => {
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
                 let Some(done) = open.pop() else { continue };
                 let size = Size {
                     values: total.values - done.before.values + 1,
@@ -220,7 +225,13 @@ pub(crate) fn read_as(text: &str, dialect: Dialect) -> Result<Data, SyntaxError>
                 };
                 (tagged(done.tag, value), done.anchor, size)
             }
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar {
+                value: text,
+                style,
+                anchor_id,
+                tag,
+                ..
+            } => {
                 let size = Size {
                     values: 1,
                     bytes: text.len(),
@@ -233,15 +244,17 @@ pub(crate) fn read_as(text: &str, dialect: Dialect) -> Result<Data, SyntaxError>
                     Some("vault" | "vault-encrypted") => Data::Encrypted,
                     Some("unsafe") => Data::Literal(text.into_owned()),
                     Some("int" | "float" | "bool" | "null") => dialect.scalar(&text),
-                    None if style == ScalarStyle::Plain && !is_key => dialect.scalar(&text),
+                    None if matches!(style, ScalarStyle::Plain { .. }) && !is_key => {
+                        dialect.scalar(&text)
+                    }
                     None | Some("str") => Data::Text(text.into_owned()),
                     Some(_) => return Err(error("unsupported tag")),
                 };
-                (tagged(merge_tag, value), anchor, size)
+                (tagged(merge_tag, value), anchor_id, size)
             }
-            Event::Alias(anchor) => {
+            Event::Alias { anchor_id, .. } => {
                 let (value, size): &(Data, Size) = anchors
-                    .get(&anchor)
+                    .get(&anchor_id)
                     .ok_or_else(|| error("an alias refers to its own parent"))?;
                 (total.values, total.bytes) =
                     (total.values + size.values, total.bytes + size.bytes);

@@ -3,6 +3,7 @@
 use std::os::unix::fs::PermissionsExt as _;
 
 use grid::testing::store::Identity;
+use grid::testing::types::crypto::AgeRecipient;
 
 use crate::support::{Bench, one_service};
 
@@ -23,7 +24,7 @@ fn every_secret_source_loses_one_line_end() {
         "{{ [secrets.a, secrets.b, secrets.c] | join('|') }}",
     );
     let public = Identity::read(&bench.path(IDENTITY)).unwrap().public();
-    let recipient: age::x25519::Recipient = public.parse().unwrap();
+    let recipient: AgeRecipient = public.parse().unwrap();
     for (written, value) in [
         ("pw\r\n", "pw"),
         ("pw\n", "pw"),

@@ -354,7 +354,7 @@ fn unknown_host_key_is_settled_before_a_large_change_is_stored() {
     let stored_bytes = || -> u64 {
         let files = walkdir::WalkDir::new(bench.path(".grid")).into_iter();
         files
-            .map(|file| file.unwrap().metadata().unwrap().blocks() * 512)
+            .map(|file| file.unwrap().path().symlink_metadata().unwrap().blocks() * 512)
             .sum()
     };
     let refuse = || {

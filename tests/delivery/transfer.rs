@@ -172,7 +172,7 @@ fn tree(directory: &Path) -> BTreeMap<PathBuf, (bool, Vec<u8>)> {
             Ok(target) => target.into_os_string().into_encoded_bytes(),
             Err(_) => fs::read(entry.path()).unwrap(),
         };
-        let is_executable = entry.metadata().unwrap().mode() & 0o100 != 0;
+        let is_executable = entry.path().symlink_metadata().unwrap().mode() & 0o100 != 0;
         let path = entry.path().strip_prefix(directory).unwrap();
         (path.to_owned(), (is_executable, content))
     };

@@ -11,6 +11,7 @@ use crate::support::delivery::mount::Mount;
 use crate::support::schema::hold;
 use crate::support::site::{Authority, Certified, Site, until};
 use crate::support::{Bench, Seen};
+use grid::testing::types::crypto::tls_provider;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::Value;
@@ -337,7 +338,7 @@ fn answers(certified: &Certified, answer: &'static str) -> (SocketAddr, Arc<Atom
     let at = listener.local_addr().unwrap();
     let asked = Arc::new(AtomicBool::new(false));
     let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(certified.key_der.clone()));
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_provider());
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::support::site::client::get;
 use crate::support::site::{Authority, Certified, PORT, Site, address, until};
+use grid::testing::types::crypto::tls_provider;
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimePrinter;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
@@ -23,7 +24,7 @@ impl Peer {
     fn new(certified: &Certified, authority: &Authority, answer: Vec<u8>) -> Self {
         let address = address();
         let listener = TcpListener::bind((address, PORT)).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(tls_provider());
         let mut roots = RootCertStore::empty();
         roots.add(authority.der.clone().into()).unwrap();
         let verifier =

@@ -10,6 +10,7 @@ use grid::testing::store::{
     Touched,
 };
 use grid::testing::types::StoreUrl;
+use grid::testing::types::crypto::generate_age_key;
 use grid::testing::types::{Digest, NodeName};
 use jiff::Timestamp;
 
@@ -290,7 +291,7 @@ fn a_push_excludes_writers_but_not_readers(f: &Fixture) {
 
 fn recipients_are_added_and_removed(f: &Fixture) {
     use age::secrecy::ExposeSecret as _;
-    let key = age::x25519::Identity::generate();
+    let key = generate_age_key();
     let secret = key.to_string();
     let as_otto = |line| f.with(&[("GRID_IDENTITY", secret.expose_secret())], line);
     let declared = format!(

@@ -2,6 +2,7 @@
 
 use super::contract::{Fixture, says};
 use crate::support::one_service;
+use grid::testing::types::crypto::generate_age_key;
 
 const KEY: &str = "m/current/services/app/key";
 
@@ -73,7 +74,7 @@ fn another_mesh_can_neither_use_a_store_nor_change_its_recipients() {
     f.grid("push --all").exits(0);
     f.grid("store export backup").exits(0);
     let declaration = f.bench.read("mesh.toml");
-    let key = age::x25519::Identity::generate().to_public();
+    let key = generate_age_key().to_public();
     f.bench.edit(
         "name = \"shop\"",
         &format!("name = 'blog'\nrecipients = [{{ name = 'eve', key = '{key}' }}]"),

@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::read_error::quoted;
 use crate::kinds::UserName;
 use crate::mesh::model::{FileMode, Owner};
+use crate::types::crypto::AgeRecipient;
 use crate::types::{
     Digest, GATEWAY_PORT, MetricName, NodeName, PeerTrust, ScrapeUrl, Seed, SeedError, SignalMode,
     StoreUrl, Tag,
@@ -410,7 +411,7 @@ fn age_key(text: &str) -> Result<String, String> {
     if text.starts_with("AGE-SECRET-KEY-") {
         return Err("this is a secret key; use its public key (`age1…`) instead".into());
     }
-    text.parse::<age::x25519::Recipient>()
+    text.parse::<AgeRecipient>()
         .map(|_| text.to_owned())
         .map_err(|_| "invalid age public key (`age1…`); `grid init` prints yours, and `age-keygen -y` prints that of any identity".into())
 }

@@ -13,12 +13,12 @@ mod private;
 mod submodules;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use camino::{Utf8Path, Utf8PathBuf};
 use rayon::iter::Either;
 use rayon::prelude::*;
+use walkdir::os::unix::{FileTypeExt as _, MetadataExt as _};
 use walkdir::{DirEntry, WalkDir};
 
 pub(crate) use self::dockerignore::DockerIgnore;
@@ -162,7 +162,9 @@ pub(super) fn list(
 }
 
 /// The directories of a walk in which nothing was listed.
-fn childless_directories(entries: &[walkdir::Result<DirEntry>]) -> impl Iterator<Item = &Path> {
+fn childless_directories(
+    entries: &[Result<DirEntry, walkdir::Error>],
+) -> impl Iterator<Item = &Path> {
     let entries = entries.iter().flatten();
     let next_depths = entries.clone().skip(1).map(DirEntry::depth).chain([0]);
     entries

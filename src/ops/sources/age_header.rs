@@ -82,10 +82,11 @@ fn readers(bytes: &[u8]) -> Option<usize> {
 mod tests {
     use super::readers;
     use crate::store::Identity;
+    use crate::types::crypto::AgeRecipient;
 
     #[test]
     fn recipients_are_counted_from_age_header() {
-        let keys: Vec<age::x25519::Recipient> = (0..3)
+        let keys: Vec<AgeRecipient> = (0..3)
             .map(|_| Identity::generate().public().parse().unwrap())
             .collect();
         for count in 1..=3 {

@@ -233,6 +233,7 @@ mod tests {
     use crate::compose::sources::Sources as _;
     use crate::ops::sources::tests::sources;
     use crate::store::Identity;
+    use crate::types::crypto::AgeRecipient;
 
     #[test]
     fn file_secret_strips_trailing_newline() {
@@ -243,7 +244,7 @@ mod tests {
         identity
             .write_new(&at, jiff::Timestamp::UNIX_EPOCH)
             .unwrap();
-        let recipient: age::x25519::Recipient = identity.public().parse().unwrap();
+        let recipient: AgeRecipient = identity.public().parse().unwrap();
         let mut secrets = std::collections::BTreeMap::new();
         for (name, plain) in [("line", "hunter2 \n"), ("two", "a\nb\n\n"), ("bare", "pw")] {
             let file = format!("{name}.age");
@@ -302,7 +303,7 @@ mod tests {
     fn secret_file_must_be_encrypted_and_non_empty() {
         let dir = tempfile::tempdir().unwrap();
         let identity = Identity::generate();
-        let to: age::x25519::Recipient = identity.public().parse().unwrap();
+        let to: AgeRecipient = identity.public().parse().unwrap();
         let file = identity.public();
         std::fs::write(
             dir.path().join("empty.age"),
@@ -350,7 +351,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let own = Identity::generate();
         let others: Vec<String> = (0..6).map(|_| Identity::generate().public()).collect();
-        let to: age::x25519::Recipient = others[0].parse().unwrap();
+        let to: AgeRecipient = others[0].parse().unwrap();
         let other = age::encrypt(&to, b"hunter2").unwrap();
         std::fs::write(dir.path().join("other.age"), other).unwrap();
         let mut recipient = age::scrypt::Recipient::new("hunter2".to_owned().into());

@@ -8,7 +8,6 @@ use std::sync::{Arc, Mutex};
 use rustls::client::Resumption;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::WebPkiSupportedAlgorithms;
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
@@ -17,6 +16,7 @@ use rustls::{CertificateError, ClientConfig, DistinguishedName, Error, OtherErro
 
 use super::identity::Identity;
 use super::trust::{CertRejection, TrustStore};
+use crate::types::crypto::tls_provider;
 use crate::types::sync::MutexExt as _;
 use crate::types::{Digest, NodeName};
 
@@ -75,7 +75,7 @@ impl Credentials {
 
     /// The TLS configuration for the listener.
     pub fn server(self: &Arc<Self>) -> Result<ServerConfig, Error> {
-        let provider = Arc::new(default_provider());
+        let provider = Arc::new(tls_provider());
         let verifier = CertVerifier {
             accepts: Accepts::Callers(Arc::clone(self)),
             algorithms: provider.signature_verification_algorithms,
@@ -105,7 +105,7 @@ pub fn local_client(identity: &Identity) -> Result<ClientConfig, Error> {
 }
 
 fn client(identity: &Identity, accepts: Accepts) -> Result<ClientConfig, Error> {
-    let provider = Arc::new(default_provider());
+    let provider = Arc::new(tls_provider());
     let verifier = CertVerifier {
         accepts,
         algorithms: provider.signature_verification_algorithms,

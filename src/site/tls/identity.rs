@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::types::crypto::tls_provider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, TrustAnchor};
 use rustls::sign::CertifiedKey;
@@ -43,7 +44,7 @@ impl Identity {
         let first = chain.first().ok_or(IdentityError::NoCertificate)?;
         let leaf = Leaf::read(first)?;
         let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| IdentityError::NoKey)?;
-        let provider = rustls::crypto::ring::default_provider();
+        let provider = tls_provider();
         let certified = CertifiedKey::from_der(chain, key, &provider)
             .map_err(|error| IdentityError::Key(error.to_string()))?;
         Ok(Self {

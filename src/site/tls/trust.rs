@@ -16,6 +16,7 @@ use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
 
 use super::leaf::{Leaf, LeafError, Spiffe};
 use crate::signals::site::{Peer, Pins};
+use crate::types::crypto::tls_provider;
 use crate::types::{Digest, NodeName, PeerTrust};
 
 /// An authenticated client.
@@ -91,7 +92,7 @@ impl TrustStore {
             peers,
             by_pin,
             authorities,
-            algorithms: rustls::crypto::ring::default_provider().signature_verification_algorithms,
+            algorithms: tls_provider().signature_verification_algorithms,
         }
     }
 
@@ -110,7 +111,7 @@ impl TrustStore {
             own,
             trust,
             authorities,
-            algorithms: rustls::crypto::ring::default_provider().signature_verification_algorithms,
+            algorithms: tls_provider().signature_verification_algorithms,
         }
     }
 

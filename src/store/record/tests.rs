@@ -149,7 +149,7 @@ fn machine() -> impl Strategy<Value = Machine> {
                 (again, reloads),
             )| {
                 Machine {
-                    notes: BTreeMap::new(),
+                    notes: std::collections::BTreeMap::new(),
                     token,
                     sent,
                     put_back,

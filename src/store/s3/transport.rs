@@ -29,6 +29,7 @@ use super::error::{Failure, causes};
 use super::listing::read_page;
 use super::metered::MeteredBody;
 use crate::store::error::root_cause;
+use crate::types::crypto::tls_provider;
 
 pub(super) const MAX_RESPONSE_BYTES: usize = 1024 * 1024 * 1024;
 /// Shorter than the time after which S3 closes an idle connection.
@@ -117,7 +118,7 @@ impl Transport {
                 "no CA certificates found: set $AWS_CA_BUNDLE to a PEM file".to_owned(),
             ));
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(tls_provider());
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(|error| Failure::Tls(error.to_string()))?;

@@ -2,6 +2,7 @@
 
 use super::next;
 use crate::support::{all_current, three_machines, told};
+use grid::testing::types::crypto::{AgeRecipient, generate_age_key};
 
 #[test]
 fn secret_command_stderr_is_sanitized_limited_and_prefixed() {
@@ -78,8 +79,8 @@ fn unavailable_secret_hint_names_its_source() {
 #[test]
 fn check_reports_secret_file_not_encrypted_for_all_recipients() {
     let bench = three_machines();
-    let keys = ["one", "two"].map(|_| age::x25519::Identity::generate().to_public());
-    let seal = |name: &str, to: &[age::x25519::Recipient]| {
+    let keys = ["one", "two"].map(|_| generate_age_key().to_public());
+    let seal = |name: &str, to: &[AgeRecipient]| {
         let to = to.iter().map(|key| key as &dyn age::Recipient);
         let sealing = age::Encryptor::with_recipients(to).unwrap();
         let file = std::fs::File::create(bench.path(name)).unwrap();

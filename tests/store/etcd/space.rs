@@ -3,6 +3,7 @@
 use std::net::TcpListener;
 
 use grid::testing::store::Store as _;
+use grid::testing::types::crypto::generate_age_key;
 use rustix::process::Signal;
 
 use super::server::Etcd;
@@ -55,7 +56,7 @@ fn a_limited_user_compacts_or_is_warned_with_the_setting() {
     require!("etcd", "etcdctl");
     let etcd = Etcd::with(1, &SMALL);
     let f = Fixture::new(Some(etcd.url()));
-    let key = age::x25519::Identity::generate().to_public();
+    let key = generate_age_key().to_public();
     let listed = format!("[mesh]\nrecipients = [{{ name = 'otto', key = '{key}' }}]\n");
     f.bench.edit("[mesh]\n", &listed);
     f.grid(WRITE).exits(0);

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use grid::testing::store::{Change, Store as _, Touch, Touched};
 use grid::testing::types::Digest;
+use grid::testing::types::crypto::generate_age_key;
 
 use super::proxy::{Proxy, Request};
 use super::server::{Minio, minio};
@@ -260,7 +261,7 @@ fn a_store_migrates_among_all_three_backends() {
 fn declare_recipient(f: &Fixture) -> String {
     let declared = format!(
         "[mesh]\nrecipients = [{{ name = \"otto\", key = \"{}\" }}]\n",
-        age::x25519::Identity::generate().to_public()
+        generate_age_key().to_public()
     );
     f.bench.edit("[mesh]\n", &declared);
     declared

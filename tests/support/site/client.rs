@@ -6,6 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
+use grid::testing::types::crypto::tls_provider;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName, UnixTime};
 use rustls::{
@@ -45,7 +46,7 @@ impl ServerCertVerifier for Anybody {
         Ok(HandshakeSignatureValid::assertion())
     }
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        rustls::crypto::ring::default_provider()
+        tls_provider()
             .signature_verification_algorithms
             .supported_schemes()
     }
@@ -80,12 +81,11 @@ impl Caller {
         certified: Option<&Certified>,
         version: &'static rustls::SupportedProtocolVersion,
     ) -> io::Result<Self> {
-        let builder =
-            ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-                .with_protocol_versions(&[version])
-                .unwrap()
-                .dangerous()
-                .with_custom_certificate_verifier(Arc::new(Anybody));
+        let builder = ClientConfig::builder_with_provider(Arc::new(tls_provider()))
+            .with_protocol_versions(&[version])
+            .unwrap()
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(Anybody));
         let config = match certified {
             Some(certified) => {
                 let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(certified.key_der.clone()));
