@@ -33,14 +33,17 @@ text!(
     KeyPrefix,
     "^[A-Za-z0-9_.:/{}-]{0,128}$",
     "a key prefix must be at most 128 letters, digits and characters of _.:/{}-",
-    |text| text.is_empty() || all(text, 128, |b| b.is_ascii_alphanumeric() || b"_.:/{}-".contains(&b))
+    |text| text.is_empty()
+        || all(text, 128, |b| b.is_ascii_alphanumeric()
+            || b"_.:/{}-".contains(&b))
 );
 text!(
     /// A command, or `COMMAND|SUBCOMMAND`.
     CommandName,
     "^[A-Za-z0-9_.|-]{1,64}$",
     "a command must be a name such as \"scan\" or \"config|get\"",
-    |text| all(text, 64, |b| b.is_ascii_alphanumeric() || b"_.|-".contains(&b))
+    |text| all(text, 64, |b| b.is_ascii_alphanumeric()
+        || b"_.|-".contains(&b))
 );
 
 /// One of the 16 databases that a server has by default.

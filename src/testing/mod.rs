@@ -3,6 +3,7 @@
 //! Each private item is listed by name, so that the compiler still finds dead code.
 #![allow(missing_docs, reason = "the module is hidden")]
 
+pub mod operations;
 pub mod samples;
 pub mod schemas;
 
@@ -189,6 +190,9 @@ pub mod template {
 }
 
 pub mod types {
+    pub mod crypto {
+        pub use crate::types::crypto::{AgeRecipient, generate_age_key, tls_provider};
+    }
     pub use crate::types::command::Command;
     pub use crate::types::generation::Generation;
     pub use crate::types::kubernetes::{ApiGeneration, ResourceLayout};

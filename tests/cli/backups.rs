@@ -156,11 +156,11 @@ fn a_restore_leaves_out_a_path_or_machine_only_on_request() {
     write(&bench, "m", "second");
     let restore =
         |options: &[&str]| bench.grid(&[&["restore", "app", "app.age", "--yes"], options].concat());
-    restore(&[]).exits(1).prints("has files from n");
     bench.edit(", 'var/my db'", "");
     bench
         .grid(&["push", "--all", "--accept-data", "app"])
         .exits(0);
+    restore(&[]).exits(1).prints("has files from n");
     restore(&["--node", "m"])
         .exits(1)
         .prints("does not persist that path");

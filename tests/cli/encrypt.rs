@@ -114,15 +114,16 @@ fn a_rolled_back_service_starts_on_no_refused_machine() {
 }
 
 #[test]
-fn a_rollback_that_waits_for_the_key_fails_and_names_it() {
+fn a_rollback_leaves_out_an_edit_that_waits_for_the_key() {
     // The server to which `app` is bound leaves.
     let bench = deployed(&[("['n']", "['m', 'n']")]);
     bench.edit("['m', 'n']", "['n']");
     bench.edit(LOOPBACK, "");
-    bench
-        .grid(&["rollback", "app", "--yes"])
-        .exits(4)
-        .prints("`encrypt = false`");
+    let host = bench.read("m/current/services/app/bindings/db/host");
+    bench.grid(&["rollback", "app", "--yes"]).exits(0);
+    assert_eq!(bench.read("m/current/services/app/bindings/db/host"), host);
+    let push = bench.grid(&["push", "--all", "--yes"]).exits(4);
+    push.prints("`encrypt = false`");
 }
 
 fn consumer_of(address: &str) -> Bench {
@@ -171,7 +172,7 @@ fn a_recovery_starts_the_deployed_connection_and_no_new_one() {
             );
         }
         let recovery = bench.grid(&["restore", "--all", "backups", "--yes"]);
-        recovery.exits(if has_edits { 4 } else { 0 });
+        recovery.exits(0);
         assert_eq!(bench.read(UPLOAD), "mine");
         bench.grid(&["push", "--all"]).exits(4).prints(DEPLOYED);
         for refused in ["new", "app/bindings/more"] {

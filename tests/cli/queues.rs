@@ -182,7 +182,8 @@ fn a_revocation_lets_no_consumer_into_another_queue() {
         .grid(&["push", "--all"])
         .exits(4)
         .prints("app is refused");
-    assert!(!bench.path("m/current/services/app").exists());
+    let uri = bench.read("m/current/services/app/bindings/queue/uri");
+    assert!(uri.ends_with("/1"), "{uri}");
     bench.edit("database = 2  ", "database = 3 ");
     bench.grid(&["push", "--all"]).exits(0);
     assert_eq!(bench.read("m/current/services/app/version"), "v1");

@@ -164,7 +164,7 @@ fn help_works_and_deploy_points_to_push() {
 }
 
 #[test]
-fn a_rollback_to_a_version_without_web_is_refused() {
+fn a_rollback_leaves_out_an_undeployed_web() {
     let bench = crate::support::one_service("files = [{ path = 'version', content = 'v1' }]");
     bench.grid(&["push", "m"]).exits(0);
     bench.edit("v1", "v2");
@@ -173,10 +173,9 @@ fn a_rollback_to_a_version_without_web_is_refused() {
         "files =",
         "web = { domains = ['shop.example'], https = false, port = 8000 }\nfiles =",
     );
-    let seen = bench
-        .grid(&["rollback", "app"])
-        .prints("deployed without this key");
-    assert_ne!(seen.code(), 0);
+    bench.grid(&["rollback", "app"]).exits(0);
+    assert_eq!(bench.read("m/current/services/app/version"), "v1");
+    assert!(!bench.path("m/current/services/app-web").exists());
 }
 
 #[test]

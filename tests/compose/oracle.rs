@@ -117,6 +117,7 @@ fn declaration(told: &Told) -> Declared {
     });
     let hold = |(name, machine): (&String, &ToldMachine)| machine.hold.then(|| index(name));
     Declared {
+        has_secret: false,
         machines: told.machines.len(),
         hold: told.machines.iter().filter_map(hold).collect(),
         addresses: BTreeMap::new(),

@@ -91,9 +91,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         },
         ..PushRequest::new(Targets::Holders(route.clone()), context.today)
     };
+    let declared = loaded.mesh.clone();
     let prepare: Preparation<'_, CommandError> = &|mesh, store, _| {
         let changes = maintenance::changes(mesh, &store.load()?, (service, route), &order, now);
-        Ok(store.commit(&changes.ok_or_else(|| without_route(mesh, service))?)?)
+        Ok(store.commit(&changes.ok_or_else(|| without_route(&declared, service))?)?)
     };
     let execute = if arguments.dry_run {
         push::dry_run

@@ -47,8 +47,11 @@ text!(
     Variable,
     "^[A-Z_][A-Z0-9_]{0,62}$",
     "a variable name must be 1 to 63 uppercase letters, digits and underscores, with no leading digit",
-    |text| all(text, MAX_BYTES, |b| matches!(b, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
-        && !text.starts_with(|c: char| c.is_ascii_digit())
+    |text| all(
+        text,
+        MAX_BYTES,
+        |b| matches!(b, b'A'..=b'Z' | b'0'..=b'9' | b'_')
+    ) && !text.starts_with(|c: char| c.is_ascii_digit())
 );
 text!(
     /// The name of a consumer option.

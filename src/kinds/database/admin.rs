@@ -22,7 +22,8 @@ text!(
     "^[A-Za-z0-9_.:-]{1,253}$",
     "an admin host must be a host name or an IP address, without brackets or a port",
     |text| text.parse::<std::net::IpAddr>().is_ok()
-        || all(text, 253, |b| b.is_ascii_alphanumeric() || b"_.-".contains(&b))
+        || all(text, 253, |b| b.is_ascii_alphanumeric()
+            || b"_.-".contains(&b))
 );
 
 /// A login that manages accounts over TCP from the provider's machine.

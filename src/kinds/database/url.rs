@@ -16,7 +16,8 @@ text!(
     Scheme,
     "^[A-Za-z][A-Za-z0-9+._-]{0,63}$",
     "a scheme must be 1 to 64 letters, digits and characters of +._-, starting with a letter and without \"://\"",
-    |text| all(text, 64, |b| b.is_ascii_alphanumeric() || b"+._-".contains(&b))
+    |text| all(text, 64, |b| b.is_ascii_alphanumeric()
+        || b"+._-".contains(&b))
         && text.starts_with(|c: char| c.is_ascii_alphabetic())
 );
 text!(
@@ -24,7 +25,8 @@ text!(
     ParameterName,
     "^[A-Za-z0-9_.-]{1,64}$",
     "a query parameter name must be 1 to 64 letters, digits, underscores, dots and hyphens",
-    |text| all(text, 64, |b| b.is_ascii_alphanumeric() || b"_.-".contains(&b))
+    |text| all(text, 64, |b| b.is_ascii_alphanumeric()
+        || b"_.-".contains(&b))
 );
 
 pub(crate) type Query = BTreeMap<ParameterName, WantValue>;

@@ -18,7 +18,8 @@ text!(
     DatabaseName,
     "^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$",
     "a database name must be 1 to 63 letters, digits, underscores, dots and hyphens, starting with a letter or digit",
-    |text| all(text, 63, |b| b.is_ascii_alphanumeric() || b"_.-".contains(&b))
+    |text| all(text, 63, |b| b.is_ascii_alphanumeric()
+        || b"_.-".contains(&b))
         && text.starts_with(|c: char| c.is_ascii_alphanumeric())
 );
 text!(

@@ -253,6 +253,10 @@ pub(crate) fn evaluate(
     }
     let mut report = report(&world, &survey, &Named::Behind, today);
     report.rollouts = rollouts(composer, mesh, state, today);
+    for hold in crate::push::rollbacks::held_versions(composer, mesh, state) {
+        findings.push(hold.note());
+        report.refused.push((hold.service, hold.message));
+    }
     let problems = open_problems(&world, &report);
     let clear_pairs = Tunnels::clear_pairs(&world);
     let mut nodes = node_statuses(world, survey, today);

@@ -15,6 +15,7 @@ use crate::ops::data::DataAccess;
 use crate::ops::push::{previous_name, rename_warning};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, Reading, superseded_by, working_copy};
 use crate::push::problems::{OpenProblem, ProblemKind};
+use crate::push::refusals::Refusal;
 use crate::push::{Record, RolloutStatus, Superseded};
 use crate::push::{number_rollbacks, versions::Catalog};
 use crate::store::{Holder, MeshStore, StoreError};
@@ -94,11 +95,8 @@ impl StatusReport {
         report.add_notes(reading);
         let record = Record::load(state)?;
         let copy = working_copy::compare(&reading.folder, loaded, &request.author, &record);
-        let holds = copy.refusals(&record).into_iter().map(|hold| {
-            let note = hold.kind.note(&hold.message);
-            note.of(&hold.service).with_remedy(hold.remedy)
-        });
-        report.findings.extend(holds);
+        let holds = copy.refusals(&record);
+        report.findings.extend(holds.iter().map(Refusal::note));
         Ok(report)
     }
 

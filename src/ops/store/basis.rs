@@ -83,6 +83,12 @@ impl Basis {
             return Ok(());
         }
         let mut mesh = DeployedMesh::new(checkout, state, &record, &deploy).mesh;
+        // A current checkout also has the better suggestion for a mistyped name.
+        let is_mistyped = |name: &str| {
+            deploy.checkout == CheckoutState::Current && !mesh.services.contains_key(name)
+        };
+        let needs_checkout =
+            |name: &String| !knows(&mesh, name) && (knows(checkout, name) || is_mistyped(name));
         match self {
             _ if has_errors => {}
             Self::Either if deploy.checkout == CheckoutState::Current => {
@@ -97,9 +103,7 @@ impl Basis {
                 }
                 add_missing(&mut mesh, checkout, |_| true);
             }
-            _ if (names.iter()).any(|name| !knows(&mesh, name) && knows(checkout, name)) => {
-                return Ok(());
-            }
+            _ if names.iter().any(needs_checkout) => return Ok(()),
             // A consumer that has yet to start may have a database.
             _ if !deploy.works_from_record() => {
                 add_missing(&mut mesh, checkout, |service| is_granted(state, service));

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::placement::{Layout, place};
+use crate::mesh::tunnel::Encryption;
 use crate::mesh::{CheckoutState, Mesh, Node, SecretSource, Service};
 use crate::push::versions::Record;
 use crate::push::{DeployOptions, Scope};
@@ -81,7 +82,8 @@ fn settings(checkout: &Mesh, record: &Record, deploy: &DeployOptions) -> Mesh {
     if deploy.takes_network() {
         mesh.nodes.clone_from(&checkout.nodes);
         mesh.encryption = checkout.encryption;
-        mesh.kept_hosts.clear();
+        mesh.kept_hosts
+            .retain(|provider, _| deploy.recovers && is_still_refused(checkout, record, provider));
         return mesh;
     }
     for (name, slot) in &deployed.nodes {
@@ -95,6 +97,18 @@ fn settings(checkout: &Mesh, record: &Record, deploy: &DeployOptions) -> Mesh {
         }
     }
     mesh
+}
+
+/// Whether the checkout still gives the provider's machines the addresses that a push has withheld from its consumers.
+fn is_still_refused(checkout: &Mesh, record: &Record, provider: &ServiceName) -> bool {
+    let has_deployed_address = |name: &NodeName| {
+        let deployed = record.deployed.nodes.get(name);
+        let deployed = deployed.and_then(|slot| slot.possible());
+        deployed.map(Node::host) == checkout.nodes.get(name).map(Node::host)
+    };
+    let mut instances = record.deployed.instances(provider);
+    matches!(checkout.encryption, Encryption::Unset)
+        && instances.all(|(node, _)| has_deployed_address(node))
 }
 
 /// `node` with the checkout's hold, and with its login if that is for the deployed address.

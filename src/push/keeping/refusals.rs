@@ -68,7 +68,16 @@ pub(crate) enum Effect {
 
 impl Refusal {
     pub(super) fn finding(&self) -> Finding {
-        let finding = self.kind.with(Severity::Fault, &self.message);
+        self.with(Severity::Fault)
+    }
+
+    /// The refusal as `grid status` announces it.
+    pub(crate) fn note(&self) -> Finding {
+        self.with(Severity::Note)
+    }
+
+    fn with(&self, severity: Severity) -> Finding {
+        let finding = self.kind.with(severity, &self.message);
         finding.of(&self.service).with_remedy(self.remedy.clone())
     }
 }

@@ -11,6 +11,17 @@ use crate::types::{FindingKind, ServiceName};
 
 /// Rule 6 keeps the version, so these refusals only hold the settings with which it could not run.
 pub(super) fn refusals(composer: &Composer, mesh: &Mesh, state: &State) -> Vec<Refusal> {
+    refusals_in_push(composer, mesh, state, state.push)
+}
+
+/// The new versions that the next push would hold back.
+pub(crate) fn held_versions(composer: &Composer, mesh: &Mesh, state: &State) -> Vec<Refusal> {
+    let mut refusals = refusals_in_push(composer, mesh, state, state.push + 1);
+    refusals.retain(|refusal| !refusal.message.is_empty());
+    refusals
+}
+
+fn refusals_in_push(composer: &Composer, mesh: &Mesh, state: &State, push: u64) -> Vec<Refusal> {
     let stored = state.deployments.services.iter();
     if stored.clone().all(|(_, stored)| stored.rollback.is_none()) {
         return Vec::new();
@@ -29,7 +40,7 @@ pub(super) fn refusals(composer: &Composer, mesh: &Mesh, state: &State) -> Vec<R
                 == service.application.web.is_some()
             && (!reads_removed_secret(mesh, target) || reads_removed_secret(mesh, &goal.declared));
         let is_refused =
-            rollback.lasts && goal.declared.id != rollback.declared && stored.since != state.push;
+            rollback.lasts && goal.declared.id != rollback.declared && stored.since != push;
         let rolled_back = state.deployments.rollback_origin(mesh, name);
         (goal.is_started && (is_refused || !fits)).then(|| Refusal {
             service: name.clone(),

@@ -32,6 +32,7 @@ fn versions_follow_failures_holds_and_rollbacks() {
     bench.grid(&["hold", "web2", "away"]).exits(0);
     bench.grid(&["rollback", "app", "--to", "1"]).exits(0);
     assert_versions(&bench, [1, 4]);
+    bench.grid(&["rollback", "app", "--end"]).exits(0);
     push_build(&bench, "6 bad for web1", 4);
     assert_versions(&bench, [1, 4]);
     push_build(&bench, "7", 0);
@@ -76,10 +77,8 @@ fn a_rollback_to_a_version_that_was_declared_again_has_its_first_number() {
     assert_eq!(json(&bench, &[])["rollouts"]["app"]["rolled_back_to"], 1);
 
     bench.file("build", "7 bad for web1 web2");
-    let ends = "the rollback of app to push 1 ends";
-    bench.grid(&["diff"]).prints(ends);
+    bench.grid(&["rollback", "app", "--end"]).exits(0);
     (bench.grid(&["push", "--behind"]).exits(4))
-        .prints(ends)
         .prints("runs the version of push 1")
         .prints("`grid rollback app --to 1`");
     (bench.grid(&["rollback", "app", "--to", "1"]).exits(0)).prints(rolled_back);
@@ -99,13 +98,14 @@ fn a_repeated_rollback_reaches_the_version_between_two_periods_of_another() {
 }
 
 #[test]
-fn the_end_of_a_rollback_warns_of_its_changes_only_for_another_version() {
+fn a_rollback_ends_only_for_its_own_version() {
     for keys in ["", "rollout = { waves = [1] }"] {
         let bench = shop(2, keys);
         push_build(&bench, "2", 0);
         bench.grid(&["rollback", "app"]).exits(0);
         bench.file("build", "2 and more");
-        bench.grid(&["status"]).prints("any rolled-back changes");
+        let status = bench.grid(&["status", "--exit-code"]).exits(6);
+        status.prints("`grid rollback app --end`");
         bench.file("build", "1");
         for command in [&["status"][..], &["plan"], &["push", "--behind"]] {
             let seen = (bench.grid(command).exits(0))

@@ -55,7 +55,7 @@ pub fn wants(text: u8) -> Wants {
         .unwrap()
 }
 
-/// Sources in memory: the one template that lists need.
+/// Sources in memory: the templates of the lists and of the secret.
 pub struct NoFiles;
 
 impl NoFiles {
@@ -65,7 +65,10 @@ impl NoFiles {
 }
 
 impl Sources for NoFiles {
-    fn template(&self, _: &Utf8Path) -> Result<String, SourceError> {
+    fn template(&self, path: &Utf8Path) -> Result<String, SourceError> {
+        if path == "key.j2" {
+            return Ok("{{ secrets.key }}".to_owned());
+        }
         Ok("{% for a in accounts %}{{ a.username }} {{ a.sha256 }}\n{% endfor %}".to_owned())
     }
     fn file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError> {
@@ -96,6 +99,8 @@ pub struct Declared {
     /// Those that are declared with a root that nothing can be written below.
     pub misrooted: BTreeSet<usize>,
     pub services: Vec<DeclaredService>,
+    /// Whether each service delivers the secret, in its file `key`.
+    pub has_secret: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -159,6 +164,7 @@ impl Declared {
             roots: BTreeMap::new(),
             misrooted: BTreeSet::new(),
             services: services.collect(),
+            has_secret: false,
         }
     }
 
@@ -174,6 +180,9 @@ impl Declared {
         let mut mesh = grid::testing::samples::mesh(MeshName::new("sim").unwrap());
         mesh.nodes = nodes.collect();
         mesh.services = services.collect();
+        if self.has_secret {
+            grid::testing::operations::declare_secret(&mut mesh, SecretName::new("key").unwrap());
+        }
         mesh
     }
 
@@ -236,6 +245,9 @@ impl Declared {
             s.has_shared_source
                 .then(|| file("shared", FileContent::Source("shared".into()))),
         );
+        if self.has_secret {
+            files.push(file("key", FileContent::Template("key.j2".into())));
+        }
         let succeed = || Command::new(vec!["true".to_owned()]).unwrap();
         let mut declared = Service::new(service(index));
         declared.nodes = s.machines.iter().map(|index| machine(*index)).collect();

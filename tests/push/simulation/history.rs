@@ -9,7 +9,7 @@ use grid::testing::mesh::Mesh;
 use grid::testing::provision::{Provision, ProvisionId};
 use grid::testing::push;
 use grid::testing::push::{
-    DryRunDispatch, Event, Named, Ports, PushError, PushOptions, Report, Verdict,
+    DeployOptions, DryRunDispatch, Event, Named, Ports, PushError, PushOptions, Report, Verdict,
 };
 use grid::testing::state::manifest::Bound;
 use grid::testing::store::{
@@ -23,7 +23,7 @@ use super::coverage::Coverage;
 use super::declared::{Consumes, Declared, machine, service};
 use super::floor::Floor;
 use super::plan::{Death, Loss, Op, Plan, PushPlan, Whom};
-use super::{invariants, lasting_faults, reports, rollouts, waiting};
+use super::{emergencies, holds, invariants, lasting_faults, reports, rollouts, waiting};
 
 /// Chance from a seed: SplitMix64.
 pub struct Seeded(pub u64);
@@ -134,6 +134,7 @@ pub struct History {
     /// `--max-rounds`.
     pub max_rounds: Option<usize>,
     pub rollouts: rollouts::Model,
+    pub team: holds::Team,
 }
 
 impl History {
@@ -168,6 +169,7 @@ impl History {
             sendings: Vec::new(),
             max_rounds: None,
             rollouts: rollouts::Model::default(),
+            team: holds::Team::default(),
         }
     }
 
@@ -324,6 +326,10 @@ impl History {
                 self.floor.lasting.is_only_obstacle = true;
                 self.rollouts.options.keeps_all_versions = true;
             }
+            Op::Deploy => emergencies::deploy(self),
+            Op::NewSecret => self.rollouts.secret += 1,
+            Op::Emergency(kind, edits, plan) => emergencies::play(self, *kind, edits, plan),
+            Op::Team(op) => holds::play(self, op),
             Op::Drift(m) => self.drift(&machine(m % machines)),
         }
         self.floor.mesh = self.mesh();
@@ -513,6 +519,11 @@ impl History {
 
     /// One push, and what must hold of its end.
     pub fn push(&mut self, plan: &PushPlan) -> Ended {
+        self.push_from(&self.mesh(), self.rollouts.options.clone(), plan)
+    }
+
+    /// Like [`Self::push`]. Whatever `checkout` has, the result must be that of the declaration.
+    pub fn push_from(&mut self, checkout: &Mesh, deploy: DeployOptions, plan: &PushPlan) -> Ended {
         let mesh = self.mesh();
         self.floor.mesh = mesh.clone();
         let orders = self.orders(plan);
@@ -522,8 +533,8 @@ impl History {
         };
         invariants::note_uncertain(self);
         rollouts::before_push(self, &mesh);
-        let (sources, deploy) = (self.rollouts.sources(), self.rollouts.options.clone());
-        let pretended = self.pretend(&mesh, &orders, plan);
+        let sources = self.rollouts.sources();
+        let pretended = self.pretend(checkout, (&orders, &deploy), plan);
         let dies_at = match plan.death {
             Some(Death::BeforeCommit(n)) => Some((n, Fault::DieBefore)),
             Some(Death::AfterCommit(n)) => Some((n, Fault::DieAfter)),
@@ -574,7 +585,7 @@ impl History {
                 chance,
                 hear: &mut hear,
             };
-            push::push_with(&mesh, &orders, deploy, ports)
+            push::push_with(checkout, &orders, deploy, ports)
         }));
         let (disturbed, contacted) = (courier.disturbed, courier.contacted.clone());
         let taken_by_asking = std::mem::take(&mut courier.taken_by_asking);
@@ -646,7 +657,12 @@ impl History {
     }
 
     /// What `--dry-run` says of this push; `None` where something is unknown that only machines can tell.
-    fn pretend(&mut self, mesh: &Mesh, orders: &PushOptions, plan: &PushPlan) -> Option<Sendings> {
+    fn pretend(
+        &mut self,
+        mesh: &Mesh,
+        (orders, deploy): (&PushOptions, &DeployOptions),
+        plan: &PushPlan,
+    ) -> Option<Sendings> {
         let mut copy = self.store.borrow().clone();
         let fleet = copy.state.fleet.clone();
         let unknown = fleet.values().any(|machine| machine.attempt.is_some());
@@ -669,7 +685,7 @@ impl History {
             chance: &mut chance,
             hear: &mut |event| hear(&event, &mut sendings, false),
         };
-        push::push_with(mesh, orders, self.rollouts.options.clone(), ports).ok()?;
+        push::push_with(mesh, orders, deploy.clone(), ports).ok()?;
         Some(sendings)
     }
 
@@ -680,6 +696,9 @@ impl History {
         self.floor.down.clear();
         self.declared.hold.clear();
         self.declared.misrooted.clear();
+        for name in self.mesh().services.keys() {
+            rollouts::end_rollback(self, name);
+        }
         let quiet = PushPlan {
             whom: Whom::All,
             faults: Vec::new(),

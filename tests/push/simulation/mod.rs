@@ -8,10 +8,12 @@ mod courier;
 mod coverage;
 mod deaths;
 pub mod declared;
+mod emergencies;
 mod eye;
 mod failed_sends;
 mod floor;
 mod history;
+mod holds;
 mod invariants;
 mod lasting_faults;
 mod leaders;
@@ -126,6 +128,24 @@ fn the_neighbours_of_a_lasting_fault_make_progress() {
         || lasting_faults::plan().boxed(),
         by_tier(20, 50, 2 * HISTORIES),
         (50, lasting_faults::TO_SEE),
+    );
+}
+
+#[test]
+fn emergencies_work_from_what_is_deployed() {
+    simulate(
+        || emergencies::plan().boxed(),
+        by_tier(20, 60, 2 * HISTORIES),
+        (60, emergencies::TO_SEE),
+    );
+}
+
+#[test]
+fn a_routine_push_undoes_no_rollback_and_no_hotfix() {
+    simulate(
+        || holds::plan().boxed(),
+        by_tier(20, 60, 2 * HISTORIES),
+        (60, holds::TO_SEE),
     );
 }
 

@@ -6,6 +6,8 @@ use proptest::collection::{btree_map, btree_set, vec};
 use proptest::option::weighted;
 use proptest::prelude::*;
 
+use super::emergencies::Emergency;
+use super::holds::TeamOp;
 use super::lasting_faults::LastingFault;
 
 /// A mesh and what happens to it.
@@ -88,6 +90,14 @@ pub enum Op {
     Lasting(Option<(usize, LastingFault)>),
     /// From here on, a lasting fault is the only obstacle to a push.
     ExpectProgress,
+    /// Every service gets a secret and is deployed. From here on, the declaration is the deployed one.
+    Deploy,
+    /// `grid secret set`.
+    NewSecret,
+    /// A command that does not deploy, from a checkout with these undeployed edits.
+    Emergency(Emergency, Vec<Op>, PushPlan),
+    /// A step of a team whose routine pushes must undo no operator's action.
+    Team(TeamOp),
 }
 
 /// How an uncertain machine is out of reach.
@@ -194,6 +204,10 @@ pub fn whom() -> impl Strategy<Value = Whom> {
 }
 
 fn push() -> impl Strategy<Value = Op> {
+    push_plan().prop_map(Op::Push)
+}
+
+pub fn push_plan() -> impl Strategy<Value = PushPlan> {
     let faults = prop_oneof![2 => Just(Vec::new()), 3 => vec(fault(), 1..4)];
     let whole = (
         whom(),
@@ -202,14 +216,12 @@ fn push() -> impl Strategy<Value = Op> {
         any::<u8>(),
         prop::bool::weighted(0.12),
     );
-    whole.prop_map(|(whom, faults, death, order, take_over)| {
-        Op::Push(PushPlan {
-            whom,
-            faults,
-            death,
-            order,
-            take_over,
-        })
+    whole.prop_map(|(whom, faults, death, order, take_over)| PushPlan {
+        whom,
+        faults,
+        death,
+        order,
+        take_over,
     })
 }
 

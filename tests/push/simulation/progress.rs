@@ -30,6 +30,7 @@ pub fn history(machines: usize, services: &[(&[usize], &[usize])]) -> History {
         has_test: false,
     });
     let declared = Declared {
+        has_secret: false,
         machines,
         hold: BTreeSet::new(),
         addresses: BTreeMap::new(),

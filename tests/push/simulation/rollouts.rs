@@ -11,6 +11,7 @@ use grid::testing::delivery::{
     DeliveryEvent, Dispatch, Outcome, Progress, QueryRequest, SendRequest, StepKind,
 };
 use grid::testing::mesh::{DeployPolicy, FileContent, Mesh, WaveSize};
+use grid::testing::operations;
 use grid::testing::push::{
     DeployOptions, Report, RollbackError, Verdict, retained_contents, roll_back,
 };
@@ -59,6 +60,8 @@ pub struct Model {
     pub leaders: Leaders,
     /// The content of the shared source.
     pub shared_source: u32,
+    /// The value of the secret.
+    pub secret: u32,
     /// The versions that have been sent to a machine.
     delivered: BTreeSet<Digest>,
     /// The wave sizes of each service, and whether it migrates.
@@ -77,6 +80,7 @@ pub struct Model {
 
 struct SharedSource {
     shared_source: u32,
+    secret: u32,
 }
 
 impl Sources for SharedSource {
@@ -91,9 +95,13 @@ impl Sources for SharedSource {
             bytes: Some(Arc::new(bytes.to_vec().into())),
         })
     }
-    fn secret(&self, name: &SecretName) -> Result<Secret, SourceError> {
-        NoFiles.secret(name)
+    fn secret(&self, _: &SecretName) -> Result<Secret, SourceError> {
+        Ok(Secret::new(secret_value(self.secret)))
     }
+}
+
+pub fn secret_value(nth: u32) -> String {
+    format!("secret-number-{nth}")
 }
 
 pub fn version_of(name: &ServiceName, service: &ServiceManifest) -> Digest {
@@ -134,6 +142,7 @@ impl Model {
     pub fn sources(&self) -> Arc<dyn Sources> {
         Arc::new(SharedSource {
             shared_source: self.shared_source,
+            secret: self.secret,
         })
     }
 
@@ -178,6 +187,23 @@ pub fn request_rollback(history: &mut History, name: &ServiceName, pushes_ago: O
         Err(error) => history
             .floor
             .violate(format!("the rollback of {name} failed: {error}")),
+    }
+}
+
+/// `grid rollback NAME --end`.
+pub fn end_rollback(history: &mut History, name: &ServiceName) {
+    let mesh = history.mesh();
+    let mut store = history.store.borrow_mut();
+    let Some(change) = operations::end_rollback(&mesh, &store.state, name) else {
+        return;
+    };
+    store.commit(&[change]).unwrap();
+    let model = &mut history.rollouts;
+    for other in mesh.services.keys() {
+        if other == name || model.leaders.of(other).any(|leader| leader == name) {
+            model.halts.remove(other);
+            model.rollbacks.remove(other);
+        }
     }
 }
 
