@@ -51,10 +51,8 @@ impl Digest {
     /// Passes the hex digits to `take` without allocating, since manifests contain many digests.
     fn with_digits<T>(self, take: impl FnOnce(&str) -> T) -> T {
         let mut digits = [0; 64];
-        for (pair, byte) in digits.chunks_exact_mut(2).zip(self.0) {
-            if let [high, low] = pair {
-                (*high, *low) = (digit(byte >> 4), digit(byte & 15));
-            }
+        for (pair, byte) in digits.as_chunks_mut().0.iter_mut().zip(self.0) {
+            *pair = [digit(byte >> 4), digit(byte & 15)];
         }
         take(std::str::from_utf8(&digits).unwrap_or_default()) // digits are UTF-8
     }

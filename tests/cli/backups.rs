@@ -160,7 +160,9 @@ fn a_restore_leaves_out_a_path_or_machine_only_on_request() {
     bench
         .grid(&["push", "--all", "--accept-data", "app"])
         .exits(0);
-    restore(&[]).exits(1).prints("has files from n");
+    restore(&["--only", "media"])
+        .exits(1)
+        .prints("has files from n");
     restore(&["--node", "m"])
         .exits(1)
         .prints("does not persist that path");

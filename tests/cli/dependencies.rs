@@ -53,6 +53,7 @@ fn only_a_change_of_the_key_runs_the_installer() {
     );
     bench.grid(&["rollback", "app"]).exits(0);
     assert_eq!(bench.read(&format!("{DIRECTORY}/vendor/lib")), "list");
+    bench.grid(&["rollback", "app", "--end"]).exits(0);
     bench.edit("'plain'", "'other'");
     assert_eq!(push(&bench), 3);
     assert_eq!(bench.read("log"), "plain\nplain\nother\n");

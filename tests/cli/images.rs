@@ -314,6 +314,7 @@ fn an_older_image_of_the_same_name_needs_a_flag() {
             .prints("app keeps its image of [WHEN], because")
             .prints("`grid push --behind --older`");
     }
+    bench.grid(&["status"]).prints("needs `--older`");
     push(may, &["--keep-versions"]).exits(0);
     push(may, &["--older"]).exits(0);
     for created in [may, june, r#""0001-01-01T00:00:00Z""#, june, "null", june] {

@@ -278,7 +278,7 @@ fn a_rollback_delivers_a_neighbours_edit_only_with_flush() {
 }
 
 #[test]
-fn a_rollback_lasts_under_the_last_pushed_version_and_the_operators() {
+fn only_the_rollback_of_a_failed_version_ends_with_an_edit() {
     for policy in POLICIES {
         for (pushed, exit) in [("app2", 0), ("bad", 4)] {
             for laptop in [pushed, "app1", "edited"] {
@@ -292,7 +292,13 @@ fn a_rollback_lasts_under_the_last_pushed_version_and_the_operators() {
                     write(&bench, &format!("{declared} side1"));
                     let is_held = pushed != "bad" && declared == "edited";
                     grid(&bench, "push --all").exits(if is_held { 4 } else { 0 });
-                    assert_eq!(running(&bench), "app1 side1", "{policy} {pushed} {laptop}");
+                    let is_correction = pushed == "bad" && declared == "edited";
+                    let expected = if is_correction {
+                        "edited side1"
+                    } else {
+                        "app1 side1"
+                    };
+                    assert_eq!(running(&bench), expected, "{policy} {pushed} {laptop}");
                 }
                 write(&bench, "app3 side1");
                 // The rollback of `bad` has only withdrawn it.

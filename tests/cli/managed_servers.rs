@@ -158,7 +158,7 @@ fn a_recovery_does_not_load_an_inherited_server() {
     staging(&bench, &["push", "--all"]).exits(0);
     staging(&bench, &["backup", "--all", "safe"]).exits(0);
     bench.file("env/staging.toml", "nodes.m.root = 's'");
-    staging(&bench, &["restore", "--all", "safe", "--yes"]).exits(4);
+    staging(&bench, &["restore", "--all", "safe", "--yes"]).exits(0);
     assert!(!bench.path("loaded").exists());
 }
 

@@ -100,6 +100,7 @@ fn raw_around_an_unchanged_value_is_no_new_version() {
         bench.grid(&["push", "m"]).exits(0);
         bench.grid(&["rollback", "app", "--yes"]).exits(0);
         assert_eq!(bench.read("m/current/services/app/a"), "v1");
+        bench.grid(&["rollback", "app", "--end"]).exits(0);
         bench.edit("$PATH", "$HOME");
         bench.grid(&["push", "m"]).exits(0);
         assert!(delivered(&bench).contains("HOME"));

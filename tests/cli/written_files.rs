@@ -376,6 +376,7 @@ fn a_changed_file_below_persist_arrives_and_returns_with_a_rollback() {
     assert_at("3");
     bench.grid(&["rollback", "app", "--to", "2"]).exits(0);
     assert_at("2");
+    bench.grid(&["rollback", "app", "--end"]).exits(0);
     fs::remove_file(bench.path("app/bad")).unwrap();
     deliver("5").exits(0);
     assert_at("5");

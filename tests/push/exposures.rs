@@ -297,6 +297,12 @@ fn a_recovery_brings_back_an_open_route_only_if_it_was_deployed() {
         let services = site.store.state.fleet[node].services();
         let names: Vec<_> = services.map(|(name, _)| name.as_str()).collect();
         assert!(names.contains(&"app-web"), "{names:?}");
-        assert_eq!(names.contains(&"shop-web"), was_open, "{names:?}");
+        let name = "shop-web".parse().unwrap();
+        let route = site.store.state.fleet[node].holds(&name).unwrap();
+        let is_guarded = route
+            .files
+            .iter()
+            .any(|file| file.path.as_str().ends_with("/web.guarded"));
+        assert_eq!(is_guarded, !was_open, "{node}");
     }
 }

@@ -339,7 +339,7 @@ fn a_migration_waits_for_a_provider_on_its_own_machine() {
 }
 
 #[test]
-fn rollback_restores_deleted_sources_with_current_credentials_until_next_version() {
+fn rollback_restores_deleted_sources_with_current_credentials_until_it_is_ended() {
     for policy in ["", &[ROLLOUT, MIGRATE].concat()] {
         let bench = declared(policy);
         bench.file(
@@ -376,9 +376,16 @@ fn rollback_restores_deleted_sources_with_current_credentials_until_next_version
         );
 
         bench.edit("\"blue\"", "\"green\"");
-        for command in [&["status"][..], &["diff"], &["plan"], &["push", "--behind"]] {
-            assert_prints(bench.grid(command), 0, "the rollback of app to push 1 ends");
+        for (command, code) in [
+            (&["status"][..], 0),
+            (&["plan"], 4),
+            (&["push", "--behind"], 4),
+        ] {
+            assert_prints(bench.grid(command), code, "`grid rollback app --end`");
         }
+        assert_runs(&bench, "web4", 1, "red");
+        bench.grid(&["rollback", "app", "--end"]).exits(0);
+        push(&bench).exits(0);
         assert_eq!(file(&bench, "web4", "conf"), "green");
         assert_eq!(document(&bench, &["status"])["rollouts"], Value::Null);
     }

@@ -179,9 +179,14 @@ fn a_new_secret_arrives() {
         let mut set = mesh.fixture.command(&arguments);
         set.stdin(File::open(bench.path("input")).unwrap());
         bench.seen(set.output().unwrap(), &arguments).exits(0);
-        mesh.grid("push --keep-versions");
-        for instance in [mesh.patient(), ("side", "b")] {
-            assert_eq!(mesh.file_of(instance, "key"), "secret-2", "{instance:?}");
+        let push = mesh.run("push --keep-versions");
+        assert_eq!(mesh.file_of(("side", "b"), "key"), "secret-2");
+        if mesh.state == "renamed" {
+            // 0.2.0 has dropped the version, and the new secret hides whether the checkout's template is the deployed one.
+            push.exits(4).prints("cannot take the current value of pay");
+        } else {
+            push.exits(0);
+            assert_eq!(mesh.file_of(mesh.patient(), "key"), "secret-2");
         }
     });
 }

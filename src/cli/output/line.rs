@@ -274,8 +274,7 @@ fn break_at(
 fn protect_commands(line: &mut [(TextStyle, char)], room: usize) {
     let quotes = line.iter().enumerate().filter(|(_, (_, c))| *c == '`');
     let quotes: Vec<usize> = quotes.map(|(at, _)| at).collect();
-    for quoted in quotes.chunks_exact(2) {
-        let &[from, to] = quoted else { continue };
+    for &[from, to] in quotes.as_chunks().0 {
         let command = line.get_mut(from..=to).unwrap_or_default();
         if command.len() <= room {
             let spaces = command.iter_mut().filter(|(_, c)| *c == ' ');

@@ -389,6 +389,8 @@ impl Detector<'_> {
         let machines = self.state.fleet.values();
         let deployed = machines.flat_map(|machine| machine.services().map(|(name, _)| name));
         let mut removed: BTreeSet<_> = deployed.chain(self.record.instances.keys()).collect();
+        let awaited = self.record.predecessors.get(&service.name);
+        removed.extend(awaited.into_iter().flatten());
         removed.retain(|old| {
             let mut heirs = declared.values().flat_map(|other| &other.renamed_from);
             !declared.contains_key(*old) && heirs.all(|name| name != *old)

@@ -27,10 +27,9 @@ fn unsplit_command((key, owner, command): &DeclaredCommand<'_>) -> Option<String
         shell_expansion::literal_arguments(words).find(is_script_with_arguments)
     {
         format!("uses \"{argument}\" as one file name, including the whitespace")
-    } else if let Some(argument) = words.iter().find(is_operator) {
-        format!("passes \"{argument}\" to `{first}` as a literal argument")
     } else {
-        return None;
+        let argument = words.iter().find(is_operator)?;
+        format!("passes \"{argument}\" to `{first}` as a literal argument")
     };
     // The command of a secret is not repeated.
     let hint =

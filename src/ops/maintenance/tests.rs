@@ -275,7 +275,7 @@ fn a_freeze_lets_a_rollback_through() {
             assert!(shop.order("app", on(true)));
             shop.edit("app 2", checkout);
             assert!(shop.roll_back(scope.clone()), "{checkout}: {}", shop.output);
-            assert!(shop.push(), "{checkout}: {}", shop.output);
+            assert_eq!(shop.push(), checkout != "app 3", "{}", shop.output);
             shop.edit(checkout, "app 4");
             assert!(!shop.push());
             assert_eq!(shop.holders_of(b"app 1"), "a/app");

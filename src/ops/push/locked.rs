@@ -157,7 +157,7 @@ pub(crate) fn run_push<F: Frontend>(
 
     let awaits_restore = request.purpose == Purpose::Installation
         && pushed.as_ref().is_ok_and(PushResult::allows_restore);
-    let entry = frontend.entry(&writing, Some(&pushed).filter(|_| !awaits_restore));
+    let entry = frontend.entry(&writing, (!awaits_restore).then_some(&pushed));
     let journaled = log.commit(&mut writing.store, marked(entry));
     let result = pushed?;
     journaled?;

@@ -28,16 +28,24 @@ pub(crate) fn pending_images(world: &World<'_>) -> Vec<String> {
         .filter(|service| !service.nodes.is_empty());
     let notes = assigned.filter_map(|service| {
         let name = &service.name;
-        let is_known = world
-            .deployments
-            .images
-            .id(name, service.application.image.as_ref()?)
-            .is_some();
+        let image = service.application.image.as_ref()?;
+        let (key, is_known) = (
+            image.key,
+            world.deployments.images.id(name, image).is_some(),
+        );
         match service.image_source.as_ref()? {
-            ImageSource::Name(image) => Some(format!(
-                "{name}: only a push looks for a new image named {}",
-                image.name
-            )),
+            ImageSource::Name(image) => {
+                let mut note = format!(
+                    "{name}: only a push looks for a new image named {}",
+                    image.name
+                );
+                let mut records = world.deployments.images.of(name).iter();
+                let last = records.rfind(|record| record.key == key);
+                if let Some(created) = last.and_then(|record| record.created) {
+                    note += &format!("; one that is older than {created:.0} needs `--older`");
+                }
+                Some(note)
+            }
             ImageSource::Build(_) if !is_known => Some(format!("{name} needs a build")),
             _ => None,
         }

@@ -156,8 +156,8 @@ pub(crate) fn adopt(
 /// Each declared machine with a release, at the location of that release.
 fn adopt_machines(record: &mut Record, state: &State, checkout: &Mesh) {
     for (name, machine) in &state.fleet {
-        let former = machine.left().iter().filter_map(|left| left.sent.as_ref());
-        let sent = machine.sent.as_ref().or(former.last());
+        let mut former = machine.left().iter().filter_map(|left| left.sent.as_ref());
+        let sent = machine.sent.as_ref().or(former.next_back());
         let slot = record.deployed.nodes.get(name);
         if slot.is_none_or(|slot| slot.possible().is_none())
             && let Some((sent, mut node)) = sent.zip(checkout.nodes.get(name).cloned())

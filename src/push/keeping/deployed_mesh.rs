@@ -44,7 +44,7 @@ impl DeployedMesh {
         }
         let mut from_checkout = BTreeSet::new();
         if deploy.takes_network() && deploy.checkout == CheckoutState::Current {
-            from_checkout = take_routes(&mut mesh, checkout);
+            from_checkout = take_routes(&mut mesh, checkout, deploy.recovers);
         }
         if deploy.takes_network() && !deploy.recovers {
             drop_new_machines(&mut mesh, state);
@@ -289,7 +289,7 @@ fn prepare_rollback(
 }
 
 /// Gives each deployed service with `web` the route that the checkout has for it.
-fn take_routes(mesh: &mut Mesh, checkout: &Mesh) -> BTreeSet<ServiceName> {
+fn take_routes(mesh: &mut Mesh, checkout: &Mesh, recovers: bool) -> BTreeSet<ServiceName> {
     let mut taken = BTreeSet::new();
     for declared in checkout.services.values() {
         let Some(route) = &declared.route else {
@@ -301,6 +301,11 @@ fn take_routes(mesh: &mut Mesh, checkout: &Mesh) -> BTreeSet<ServiceName> {
             continue;
         };
         if mesh.application(&route.service).web.is_none() {
+            continue;
+        }
+        // A push would refuse this route, and a recovery must not wait for that.
+        let current = mesh.route(&declared.name);
+        if recovers && route.is_left_open() && current.is_some_and(|one| !one.is_left_open()) {
             continue;
         }
         let mut service = declared.clone();

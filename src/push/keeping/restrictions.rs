@@ -277,8 +277,15 @@ impl Machine<'_> {
         if self.note(name).is_none() && !self.keeping.recovers {
             return Ok(Some(Restriction::Frozen));
         }
-        if !matches!(kept.course, Course::Stays) {
-            return Ok(None);
+        let stored = self.comparison.world.deployments.services.get(name);
+        let is_halted = stored.is_some_and(|stored| {
+            stored.halt.is_some() && !stored.is_reverted && stored.rollback.is_none()
+        });
+        match kept.course {
+            Course::Stays => {}
+            // Rule 6 would take the machine for one that the rollout has not reached.
+            Course::Resumes if is_halted && self.noted_version(name).is_some() => {}
+            Course::Resumes | Course::Returns(_) => return Ok(None),
         }
         let version = self.noted_version(name).or(kept.deployed.last());
         let version = Arc::clone(version.ok_or(UNKNOWN_VERSION)?);

@@ -107,7 +107,7 @@ impl Run<'_> {
                 let is_due = callee.traits().is_callee
                     && outcome.result.as_ref().err()?.kind.is_of_connection()
                     && waited < callee.limits.check;
-                Some((id.clone(), outcome.endpoint.clone()?)).filter(|_| is_due)
+                is_due.then_some((id.clone(), outcome.endpoint.clone()?))
             });
             let retries: Calls = retries.collect();
             if retries.is_empty() {

@@ -249,7 +249,7 @@ mod tests {
             declaration: Digest::of(declaration.as_bytes()),
             commit: at.map(commit),
             edited: Some(second(edited)),
-            version: Version::new(0, 2, 0),
+            version: Version::new(0, 3, 0),
         }
     }
 

@@ -101,9 +101,11 @@ fn an_unreachable_machine_without_data_costs_one_login_and_one_warning() {
     let port = listener.local_addr().unwrap().port();
     let (sender, connections) = std::sync::mpsc::channel();
     std::thread::spawn(move || listener.incoming().try_for_each(|_open| sender.send(())));
+    bench.edit("root = 'n'", "root = 'n'\naddress = '127.0.0.1'");
+    bench.grid(&["push", "--all"]).exits(0);
     bench.edit(
         "courier = 'local'\nroot = 'n'",
-        &format!("courier = 'openssh'\naddress = '127.0.0.1'\nport = {port}"),
+        &format!("courier = 'openssh'\nport = {port}"),
     );
     let output = bench.grid(&["backup", "--all", "safe"]).exits(0).all();
     assert_eq!(output.matches("warning:").count(), 1, "{output}");

@@ -225,6 +225,9 @@ fn a_renamed_service_keeps_its_files_and_backups() {
     bench
         .grid(&["restore", "--all", "backups", "--yes"])
         .exits(0);
+    // The store of the backup predates the rename.
+    assert_eq!(bench.read("m/current/services/app/media/a'b"), "first");
+    bench.grid(&["move", "--yes"]).exits(0);
     assert_eq!(bench.read("m/current/services/shop/media/a'b"), "first");
 }
 

@@ -176,10 +176,10 @@ fn retention_counts_only_complete_backups(location: Location) {
     let exists = |directory: &String| bench.has(directory);
     let complete = [bench.save(0), bench.save(0)];
     bench.copy_backup(&complete[0], &format!("{}/before-upgrade", bench.parent));
-    bench.edit("services.app", "services.renamed");
+    std::fs::rename(bench.path("m"), bench.path("away")).unwrap();
     let incomplete = [bench.save(4), bench.save(4)];
     assert!(complete.iter().all(exists));
-    bench.edit("services.renamed", "services.app");
+    std::fs::rename(bench.path("away"), bench.path("m")).unwrap();
     bench.save(0);
     assert_eq!(complete.each_ref().map(exists), [false, true]);
     bench.save(0);

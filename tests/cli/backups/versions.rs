@@ -67,6 +67,7 @@ fn an_older_backup_is_named_until_a_migration_or_a_rollback() {
     bench.grid(&["rollback", "app"]).exits(0);
     bench.grid(&["push", "--all"]).exits(0);
     assert_eq!(bench.read("log").matches("migrate").count(), 1);
+    bench.grid(&["rollback", "app", "--end"]).exits(0);
     upgrade(&bench, "v2", "v3");
 }
 
@@ -85,8 +86,10 @@ fn the_advised_rollback_delivers_the_version_of_the_backup() {
     };
     // A plain rollback would pass over the undone version, and then stop short of it.
     bench.grid(&["rollback", "app"]).exits(0);
+    bench.grid(&["rollback", "app", "--end"]).exits(0);
     upgrade(&bench, "v2", "v3");
     follow_advice();
+    bench.grid(&["rollback", "app", "--end"]).exits(0);
     upgrade(&bench, "v3", "v4");
     upgrade(&bench, "v4", "v5");
     follow_advice();

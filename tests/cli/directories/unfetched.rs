@@ -224,7 +224,7 @@ fn a_recovery_from_an_incomplete_checkout_starts_the_stored_version() {
         bench.grid(&["backup", "--all", "backups"]).exits(0);
         fs::remove_dir_all(bench.path("m")).unwrap();
         let recovery = bench.grid(&["restore", "--all", "backups", "--yes"]);
-        recovery.exits(4).prints("app keeps its deployed version");
+        recovery.exits(0);
         let deployed = |path| bench.read(&format!("{DEPLOYED}/{path}"));
         assert_eq!(
             ["lib/src/code", "data/order"].map(deployed),
@@ -455,7 +455,7 @@ fn an_incomplete_checkout_does_not_end_the_rollback_of_a_version_that_added_the_
             fs::remove_file(bench.path("app/lib/code")).unwrap();
         }
         let refused = bench.grid(&["push", "m"]).exits(4);
-        refused.prints("has not fetched app/lib/code, and would end the rollback");
+        refused.prints("app was rolled back");
         assert_eq!(bench.read(&format!("{DEPLOYED}/main")), "v1");
     }
 }

@@ -258,6 +258,11 @@ impl Table<'_> {
     fn roll_back(&self, checkout: &str, expected: &mut Delivered) {
         for machine in self.machines() {
             expected.insert(format!("{machine}/app/code"), "v1".to_owned());
+            // A move may have deployed another port while `app` waited.
+            let port = self
+                .team
+                .read(&self.team.machines_of("side")[0], "side/bindings/db/port");
+            expected.insert(format!("{machine}/app/bindings/db/port"), port);
         }
         let line = if self.wait.was_pushed {
             "rollback app --to 1"

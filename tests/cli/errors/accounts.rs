@@ -163,7 +163,7 @@ fn revoked_outside_account_can_be_reissued_as_hinted() {
     $ grid issue accounts/other --outside
     minted accounts/other, generation 2; the next push grants access, and `grid provisions accounts/other --show-secrets` prints the credentials
     behind now: atlas
-    ! next: deploy the change with `grid push --behind`
+    ! next: deploy the change with `grid push --keep-versions`
     $ grid rotate accounts/other
     minted accounts/other, generation 3; no machine uses this account, so the next push closes the old generation: hand over the new secret first (`grid provisions accounts/other --show-secrets`)
     behind now: atlas

@@ -122,6 +122,7 @@ fn a_new_release_arrives_only_on_request_and_a_rollback_restores_the_old_one() {
     assert_release("90.1.0");
     assert_eq!(mirror.state().requests, 0);
 
+    bench.grid(&["rollback", "app", "--end"]).exits(0);
     for (old, new) in [("'v2'", "'v3'"), ("'v3'", "'v4'")] {
         bench.edit(old, new);
         push(&bench);

@@ -156,6 +156,7 @@ fn databases_delivered_files_and_replaced_data_never_return() {
     write(&bench, "files/index.db-wal", "rows");
     write(&bench, "files/upload", "upload");
     bench.grid(&["rollback", "app", "--yes"]).exits(0);
+    bench.grid(&["rollback", "app", "--end"]).exits(0);
     fs::remove_file(bench.path("app/files/secret")).unwrap();
     release(&bench, "4");
     assert!(

@@ -52,7 +52,7 @@ shop on m runs the version of push 1: its change did not arrive, because it fail
 }
 
 #[test]
-fn an_edit_that_ends_a_rollback_and_fails_is_not_called_delivered() {
+fn an_edit_that_fails_after_a_rollback_is_not_called_delivered() {
     let host = Host::deployed();
     host.release("shop", "2");
     host.push().exits(0);
@@ -63,11 +63,11 @@ fn an_edit_that_ends_a_rollback_and_fails_is_not_called_delivered() {
             .all()
             .contains("Secrets")
     );
+    host.grid("rollback shop --end").exits(0);
     host.release("shop", "bad");
     let seen = host
         .push()
         .exits(4)
-        .prints("the rollback of shop to push 1 ends")
         .prints("shop on m runs the version of push 1");
     assert!(!seen.all().contains("is delivered"));
 }

@@ -79,6 +79,14 @@ const STEPS: &[(&str, Death)] = &[
         "before the end of the contact is heard",
         Death::BeforeReceipt(2),
     ),
+    (
+        "before the deployed record is complete",
+        Death::BeforeCommit(6),
+    ),
+    (
+        "after the deployed record is complete",
+        Death::AfterCommit(6),
+    ),
 ];
 
 #[test]
@@ -117,7 +125,7 @@ fn controller_crash_at_any_step_is_recovered_by_one_push() {
 #[test]
 fn crash_points_cover_every_step_of_basic_push() {
     for death in [
-        Death::BeforeCommit(6),
+        Death::BeforeCommit(7),
         Death::BeforeArrival(3),
         Death::BeforeReceipt(3),
     ] {

@@ -83,7 +83,11 @@ pub fn play(history: &mut History, kind: Emergency, edits: &[Op], plan: &PushPla
     };
     if report.verdict() != Verdict::Done {
         history.floor.coverage.saw("emergency incomplete");
-        if plan.faults.is_empty() && history.floor.down.is_empty() && report.waiting.is_empty() {
+        // An outdated checkout may have a former value of a secret.
+        let distrusts_secret = matches!(kind, Emergency::KeepVersions { is_outdated: true })
+            && history.rollouts.secret > 0;
+        let is_disturbed = !plan.faults.is_empty() || !history.floor.down.is_empty();
+        if !is_disturbed && !distrusts_secret && report.waiting.is_empty() {
             let what = format!("an emergency without an obstacle is incomplete: {report:?}");
             history.floor.violate(what);
         }
