@@ -59,7 +59,7 @@ head -c -20 "$B/db.age" >"$B/cut.age"
 grid 1 restore db "$B/cut.age" --yes
 says truncated
 GRID_IDENTITY=$B/other.key grid 0 init "$B/other"
-GRID_IDENTITY=$B/other.key grid 1 restore db "$B/db.age" --yes
+GRID_IDENTITY=$B/other.key grid 8 restore db "$B/db.age" --yes
 says 'other recipients'
 grid 2 restore db "$B/db.age"
 has_total shop 22

@@ -265,7 +265,7 @@ exemptions() {
   silent "test the login"
   grid 0 push --behind
   edit "s/port = $PORT,/port = $SSH_PORT,/; s/\"127.0.0.1\"/\"$(address atlas)\"/"
-  grid 4 rollback shop
+  grid 4 rollback shop --flush
   silent "held back"
   lacks borealis services/shop/code
   grid 0 rollback shop --end

@@ -98,6 +98,7 @@ deploy_during_maintenance() {
   says "blog keeps its version, because its maintenance is frozen"
   expect 2 blog_version
   grid 0 rollback blog
+  echo 2 >"$MESH/blog-version"
   expect 1 blog_version
   is_closed || fail "a push ended the maintenance"
   grid 0 status --probe --json
