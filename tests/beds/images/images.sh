@@ -211,7 +211,7 @@ seen "rotated and rolled back without an engine, and survived an image that cras
 
 printf 'version https://git-lfs.github.com/spec/v1\noid sha256:%064d\nsize 4096\n' 0 >"$MESH/app/app/model"
 grid 4 push --behind
-says "app/model in its build context is a Git LFS pointer"
+says "Git LFS pointers in place of source files: app/app/model"
 GRID_ENGINE=missing grid 0 restart app
 serves v1
 rm "$MESH/app/app/model"
