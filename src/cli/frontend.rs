@@ -53,6 +53,10 @@ impl Frontend for Terminal<'_> {
         clean(&self.context.holder("").who)
     }
 
+    fn is_ci_job(&self) -> bool {
+        super::who::ci_job().is_some()
+    }
+
     fn sender(&self, git: Option<&GitCheckout>) -> String {
         let (who, typed) = (self.author(), &self.context.typed);
         let mut parts = vec![format!("{who} grid {} {typed}", env!("CARGO_PKG_VERSION"))];

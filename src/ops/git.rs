@@ -5,7 +5,7 @@ mod repository;
 mod working_tree;
 
 pub(crate) use repository::{GitRepository, has_replaced_content};
-pub(crate) use working_tree::{Blobs, WorkingTree};
+pub(crate) use working_tree::{Blobs, WorkingTree, blobs};
 
 use std::time::Duration;
 

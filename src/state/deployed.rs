@@ -75,7 +75,7 @@ pub(crate) struct Uncommitted {
 /// The digests of a service's inputs.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct InputDigests {
-    /// Git's blob IDs, by path from the top of the repository. `None` for an absent file.
+    /// Git's blob IDs, by path from the declaration. `None` for an absent file.
     pub files: BTreeMap<String, Option<String>>,
     /// The service's part of the declaration, with the declaration's changed files.
     pub entry: Option<(Digest, Vec<Utf8PathBuf>)>,

@@ -286,6 +286,118 @@ fn a_hotfix_in_the_declaration_holds_only_its_service() {
 }
 
 #[test]
+fn a_service_moves_with_its_hotfix() {
+    require!("git");
+    let team = with_hotfix();
+    team.grid(CI, "move app b --yes").exits(4).prints("--older");
+    assert_eq!(team.machines_of("app"), ["b"]);
+    let files = ["app/code", "app/uploads/photo"].map(|path| team.read("b", path));
+    assert_eq!(files, ["hotfix", "uploaded"]);
+    team.push().exits(4).prints("--older");
+}
+
+#[test]
+fn a_service_with_a_hotfix_starts_on_the_replacement_of_its_machine() {
+    require!("git");
+    let team = deploy(Team::new());
+    team.append("[nodes.c]\nroot = 'BENCH/machines/c'\n[services.api]\nnode = 'c'\nfiles = [{ path = 'code', source = 'api' }]");
+    team.write("api", "v1");
+    team.commit();
+    team.bench.file(&format!("{LAPTOP}/api"), "hotfix");
+    push_from_laptop(&team).exits(0);
+    team.remove("machines/c");
+    team.grid(CI, "forget c --yes").exits(0);
+    team.edit("[nodes.c]\nroot = 'BENCH/machines/c'\n", "");
+    team.edit("node = 'c'", "node = 'b'");
+    team.push().exits(4).prints("--older");
+    assert_eq!(team.read("b", "api/code"), "hotfix");
+}
+
+#[test]
+fn the_changes_of_a_ci_job_are_no_hotfix() {
+    require!("git");
+    let team = deploy(Team::new());
+    team.bench.file(&format!("{LAPTOP}/README"), "build 17");
+    let mut job = team.command(LAPTOP, "push --behind");
+    job.env("CI", "true");
+    team.run(job, LAPTOP, "push --behind").exits(0);
+    assert_eq!(team.read("a", "app/README"), "build 17");
+    team.push().exits(0);
+    assert_eq!(team.read("a", "app/README"), "first");
+}
+
+#[test]
+fn a_hotfix_does_not_hold_a_rollback_with_flush() {
+    require!("git");
+    let team = with_hotfix();
+    team.grid(CI, "rollback app --to 1 --flush").exits(0);
+    assert_eq!(team.read("a", "app/code"), "v1");
+}
+
+#[test]
+fn an_uncommitted_revert_that_ends_a_rollback_is_a_hotfix() {
+    require!("git");
+    let team = deploy(Team::new());
+    merge(&team, "app", "bug");
+    team.push().exits(0);
+    team.commit();
+    team.grid(LAPTOP, "rollback app").exits(0);
+    team.git(LAPTOP, "checkout HEAD~2 -- build/app source/app");
+    push_from_laptop(&team).exits(0);
+    team.push().exits(4).prints("--older");
+    assert_eq!(running(&team), "v2 v2 v1");
+}
+
+#[test]
+fn an_export_with_the_mesh_in_a_subdirectory_is_held_until_it_has_the_hotfix() {
+    require!("git");
+    let team = Team::new();
+    team.write("deploy/code", "v1");
+    team.write(
+        "deploy/mesh.toml",
+        "mesh.name = 'shop'\nnodes.a = { courier = 'local', root = 'BENCH/machines/a' }\n\
+         services.app = { node = 'a', files = [{ path = 'code', source = 'code' }] }",
+    );
+    team.git(FULL, "add .");
+    team.git(FULL, "commit -m first");
+    team.bench.copy(FULL, "export");
+    team.remove("export/.git");
+    team.write("deploy/code", "hotfix");
+    team.grid("full/deploy", "push --all").exits(0);
+    let push = team.grid("export/deploy", "push --all").exits(4);
+    push.prints("changes of code");
+    team.bench.file("export/deploy/code", "hotfix");
+    team.grid("export/deploy", "push --all").exits(0);
+}
+
+#[test]
+fn the_remedy_of_a_hold_names_the_environment() {
+    let bench = crate::support::one_service("files = [{ path = 'code', content = 'v1' }]");
+    bench.file("env/staging.toml", "nodes.m.root = 's'");
+    let staging = |line: &[&str]| bench.grid(&[&["--env", "staging"], line].concat());
+    staging(&["push", "m"]).exits(0);
+    bench.edit("v1", "v2");
+    staging(&["push", "m"]).exits(0);
+    staging(&["rollback", "app"]).exits(0);
+    bench.edit("v2", "v3");
+    for command in [&["push", "m"][..], &["plan"], &["status"]] {
+        let output = staging(command).all();
+        assert!(
+            output.contains("`grid --env staging rollback app --end`"),
+            "{output}"
+        );
+        assert!(!output.contains("`grid rollback"), "{output}");
+    }
+}
+
+#[test]
+fn the_rollback_of_a_follower_ends_with_that_of_its_leader() {
+    require!("git");
+    let team = rolled_back();
+    team.grid(CI, "rollback worker --end").exits(2).prints(END);
+}
+
+#[test]
 fn an_uncommitted_hold_is_no_hotfix() {
     require!("git");
     let team = deploy(Team::new());

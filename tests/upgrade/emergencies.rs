@@ -274,3 +274,20 @@ fn the_revoked_service_is_not_taken_for_the_successor_of_a_removed_one() {
         assert_eq!(mesh.file_of(("side", "b"), "code"), "");
     });
 }
+
+#[test]
+fn a_discarded_edit_of_a_providers_template_is_not_adopted() {
+    require!("faketime");
+    for edit in ["{% if", "UNDEPLOYED"] {
+        in_each_state(&["waiting"], |mesh| {
+            let (template, leaked) = (mesh.read("list.j2"), mesh.password());
+            mesh.write("list.j2", &format!("{template}{edit}"));
+            mesh.grid("restart side");
+            mesh.write("list.j2", &template);
+            mesh.grid("revoke db/app --yes");
+            mesh.grid("push --keep-versions");
+            assert!(!mesh.is_granted(&leaked), "the revoked account is open");
+            assert!(mesh.delivered().values().all(|text| !text.contains(edit)));
+        });
+    }
+}

@@ -131,6 +131,16 @@ fn end(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let (mut changes, mut lines) = (Vec::new(), Vec::new());
     for Service { name, .. } in services(&writing.loaded.mesh, arguments)? {
         let change = rollback::end(&writing.loaded.mesh, &writing.state, name);
+        let origin = (writing.state.deployments).rollback_origin(&writing.loaded.mesh, name);
+        if origin != name
+            && !arguments
+                .service
+                .iter()
+                .any(|named| named == origin.as_str())
+        {
+            let error = CommandError::usage(format!("{name} was rolled back with {origin}"));
+            return Err(error.hint(format!("run `grid rollback {origin} --end`")));
+        }
         lines.push(Line::of(match change {
             Some(_) => format!(
                 "the rollback of {name} has ended; the next push deploys its checkout's version"

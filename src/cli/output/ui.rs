@@ -325,8 +325,10 @@ impl Ui {
     /// Returns a callback that prints lines to stderr from any thread.
     pub(crate) fn stderr_printer(&self) -> impl Fn(&Line) + Send + Sync + 'static {
         let (bars, choice) = (Arc::clone(&self.bars), self.choice);
+        let environment = self.environment.clone();
         move |line| {
             let mut err = AutoStream::new(io::stderr(), choice);
+            let line = line.in_environment(environment.as_ref());
             let text = line.styled(width_of(&io::stderr()));
             write_err(&mut err, &bars, text.as_bytes());
         }

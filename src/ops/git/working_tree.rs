@@ -12,7 +12,7 @@ const MAX_OUTPUT: u64 = 16 << 20;
 /// Keeps a command line well below its limit.
 const FILES_PER_COMMAND: usize = 200;
 
-/// Blob IDs by path from the top of the repository. `None` for an absent file.
+/// Blob IDs by path. `None` for an absent file.
 pub(crate) type Blobs = BTreeMap<String, Option<String>>;
 
 pub(crate) struct WorkingTree {
@@ -28,7 +28,7 @@ impl WorkingTree {
         })
     }
 
-    /// The committed blobs of the tracked files that may have changed.
+    /// The committed blobs of the tracked files that may have changed, by path from the top.
     pub fn changes(&self) -> Option<Blobs> {
         let arguments = [
             "diff-index",
@@ -48,24 +48,26 @@ impl WorkingTree {
         }
         Some(blobs)
     }
+}
 
-    /// The blobs that committing `paths` would give.
-    pub fn blobs<'a>(&self, paths: impl Iterator<Item = &'a String>) -> Option<Blobs> {
-        let (files, absent): (Vec<_>, Vec<_>) =
-            paths.partition(|path| self.top.join(path).is_file());
-        let mut blobs: Blobs = absent
-            .into_iter()
-            .map(|path| (path.clone(), None))
-            .collect();
-        for paths in files.chunks(FILES_PER_COMMAND) {
-            let mut arguments = vec!["hash-object", "--"];
-            arguments.extend(paths.iter().map(|path| path.as_str()));
-            let ids = text(&self.top, &arguments)?;
-            let found = paths.iter().zip(ids.lines());
-            blobs.extend(found.map(|(path, id)| ((*path).clone(), Some(id.to_owned()))));
-        }
-        Some(blobs)
+/// The blobs that committing `paths` would give. They are relative to `directory`, which needs no repository.
+pub(crate) fn blobs<'a>(
+    directory: &Utf8Path,
+    paths: impl Iterator<Item = &'a String>,
+) -> Option<Blobs> {
+    let (files, absent): (Vec<_>, Vec<_>) = paths.partition(|path| directory.join(path).is_file());
+    let mut blobs: Blobs = absent
+        .into_iter()
+        .map(|path| (path.clone(), None))
+        .collect();
+    for paths in files.chunks(FILES_PER_COMMAND) {
+        let mut arguments = vec!["hash-object", "--"];
+        arguments.extend(paths.iter().map(|path| path.as_str()));
+        let ids = text(directory, &arguments)?;
+        let found = paths.iter().zip(ids.lines());
+        blobs.extend(found.map(|(path, id)| ((*path).clone(), Some(id.to_owned()))));
     }
+    Some(blobs)
 }
 
 fn text(directory: &Utf8Path, arguments: &[&str]) -> Option<String> {

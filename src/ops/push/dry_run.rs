@@ -85,8 +85,7 @@ impl<'a> DryRun<'a> {
         for finding in findings {
             frontend.notify(Notice::Finding(finding));
         }
-        let working_copy =
-            request.working_copy((directory, loaded), (git, &frontend.author()), state)?;
+        let working_copy = request.working_copy((directory, loaded), git, frontend, state)?;
         Ok(Self {
             options: request.resolve_options(mesh, &state.fleet, frontend.sender(git))?,
             deploy: request.deploy_options(loaded, refusals, working_copy),

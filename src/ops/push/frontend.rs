@@ -31,6 +31,10 @@ pub(crate) trait Frontend {
     /// The operator, as `user@host`.
     fn author(&self) -> String;
 
+    fn is_ci_job(&self) -> bool {
+        false
+    }
+
     /// The operator and the command, for the machines' logs.
     fn sender(&self, git: Option<&GitCheckout>) -> String;
 

@@ -76,8 +76,8 @@ pub(crate) fn run_push<F: Frontend>(
         Some(unfetched) => unfetched.refusals(store, state, options.today)?,
         None => checkout_refusals((directory, loaded), &files, (state, store), request)?,
     };
-    let (git, author) = (writing.git.as_ref(), frontend.author());
-    let working_copy = request.working_copy((directory, loaded), (git, &author), state)?;
+    let git = writing.git.as_ref();
+    let working_copy = request.working_copy((directory, loaded), git, frontend, state)?;
     let sources: Arc<dyn Sources> = files.clone();
     for warning in warnings(
         directory,

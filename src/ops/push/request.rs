@@ -168,15 +168,21 @@ impl PushRequest {
     pub(super) fn working_copy(
         &self,
         (folder, loaded): (&Utf8Path, &Loaded),
-        (git, author): (Option<&GitCheckout>, &str),
+        git: Option<&GitCheckout>,
+        frontend: &impl super::Frontend,
         state: &State,
     ) -> Result<WorkingCopy, StoreError> {
         if self.deploy.works_from_record() {
             return Ok(WorkingCopy::default());
         }
-        let mut copy = working_copy::compare(folder, loaded, author, &Record::load(state)?);
-        let changed = git.and_then(|git| working_copy::changes(folder, loaded, git));
-        copy.changed = changed.unwrap_or_default();
+        let mut copy =
+            working_copy::compare(folder, loaded, &frontend.author(), &Record::load(state)?);
+        // A job's changes are generated, as a version stamp is, and nobody could commit them.
+        if let Some(git) = git
+            && !frontend.is_ci_job()
+        {
+            copy.changed = working_copy::changes(folder, loaded, git).unwrap_or_default();
+        }
         if self.allows_older {
             copy.current.clear();
         }

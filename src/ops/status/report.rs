@@ -95,7 +95,7 @@ impl StatusReport {
         report.add_notes(reading);
         let record = Record::load(state)?;
         let copy = working_copy::compare(&reading.folder, loaded, &request.author, &record);
-        let holds = copy.refusals(&record);
+        let holds = copy.refusals(state, &record);
         report.findings.extend(holds.iter().map(Refusal::note));
         Ok(report)
     }

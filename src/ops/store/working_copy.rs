@@ -7,7 +7,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use super::uncommitted::committed;
 use crate::mesh::image::ImageSource;
 use crate::mesh::{FileContent, FileDeclaration, FileMode, Loaded, Service};
-use crate::ops::git::{Blobs, GitCheckout, WorkingTree};
+use crate::ops::git::{Blobs, GitCheckout, WorkingTree, blobs};
 use crate::push::{Record, WorkingCopy};
 use crate::state::deployed::InputDigests;
 use crate::types::{Digest, ServiceName};
@@ -24,23 +24,15 @@ pub(crate) fn compare(
         .entries()
         .filter_map(|entry| Some((&entry.service.name, &entry.uncommitted.as_ref()?.committed)))
         .collect();
-    let paths: BTreeSet<_> = deployed
-        .iter()
-        .flat_map(|(_, one)| one.files.keys())
-        .collect();
-    let mut blobs = Blobs::new();
-    if !paths.is_empty() {
-        // An exported commit has no repository.
-        let tree = WorkingTree::containing(&folder).unwrap_or(WorkingTree {
-            top: folder.clone(),
-        });
-        blobs = tree.blobs(paths.into_iter()).unwrap_or_default();
-    }
+    let paths = deployed.iter().flat_map(|(_, one)| one.files.keys());
+    let found = blobs(&folder, BTreeSet::from_iter(paths).into_iter());
     let current = deployed.into_iter().map(|(name, committed)| {
+        // Without git, nothing shows that the checkout has the changes.
+        let found = found.as_ref().unwrap_or(&committed.files);
         let files = committed
             .files
             .keys()
-            .filter_map(|path| blobs.get_key_value(path));
+            .filter_map(|path| found.get_key_value(path));
         let digests = InputDigests {
             files: files
                 .map(|(path, blob)| (path.clone(), blob.clone()))
@@ -110,7 +102,7 @@ struct Changes<'a> {
 impl<'a> Changes<'a> {
     fn find(folder: &'a Utf8Path, tree: &'a WorkingTree) -> Option<Self> {
         let mut committed = tree.changes()?;
-        let current = tree.blobs(committed.keys())?;
+        let current = blobs(&tree.top, committed.keys())?;
         committed.retain(|path, blob| current.get(path) != Some(blob));
         let deleted = committed
             .keys()
@@ -151,8 +143,19 @@ impl<'a> Changes<'a> {
         });
         let changed = files(service).filter_map(|path| self.of(&path));
         let all = changed.chain(deleted);
-        all.map(|(path, blob)| (path.clone(), blob.clone()))
+        all.map(|(path, blob)| (self.relative_to_declaration(path), blob.clone()))
             .collect()
+    }
+
+    /// An export of a commit has no repository, and so no top.
+    fn relative_to_declaration(&self, path: &str) -> String {
+        let start = self.in_repository(Utf8Path::new(".")).unwrap_or_default();
+        let mut parents = start.ancestors().enumerate();
+        let relative = parents.find_map(|(depth, parent)| {
+            let rest = Utf8Path::new(path).strip_prefix(parent).ok()?;
+            Some(format!("{}{rest}", "../".repeat(depth)))
+        });
+        relative.unwrap_or_else(|| path.to_owned())
     }
 }
 

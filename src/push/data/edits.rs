@@ -15,6 +15,7 @@ use crate::push::inputs::Inputs;
 use crate::push::keeping::connections;
 use crate::push::progress::Progress;
 use crate::push::refusals::{Effect, Refusal};
+use crate::push::rollbacks::stays_rolled_back;
 use crate::push::step::Description;
 use crate::push::stored_state::StoredState;
 use crate::state::data::{Item, Place};
@@ -108,21 +109,6 @@ pub(in crate::push) fn review(
         reviewed.refusals.extend(refusals);
     }
     Ok(reviewed)
-}
-
-/// Whether a plain push leaves the rollback of `name` in force.
-fn stays_rolled_back(inputs: &Inputs<'_>, state: &State, name: &ServiceName) -> bool {
-    let stored = state.deployments.services.get(name);
-    let stored = stored.filter(|one| one.rollback.is_some());
-    let Some((service, stored)) = inputs.mesh.services.get(name).zip(stored) else {
-        return false;
-    };
-    let declaration = (inputs.mesh, &state.deployments.images);
-    let declared = inputs
-        .composer
-        .versions
-        .get(declaration, service, Some(stored));
-    declared.is_ok_and(|version| stored.applies_to(version.id))
 }
 
 /// The refusal that holds the service of a waiting edit, unless a rule or its placement does so.

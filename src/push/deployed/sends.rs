@@ -3,8 +3,10 @@
 use super::entries::propose;
 use super::notes::{CurrentSecrets, NoteCache};
 use crate::push::batch::Send;
+use crate::push::rollbacks::stays_rolled_back;
 use crate::push::run::Run;
 use crate::state::deployed::Uncommitted;
+use crate::state::deployment::Deployment;
 use crate::state::notes::ReleaseNotes;
 use crate::state::sent::Machine;
 use crate::types::ServiceName;
@@ -26,7 +28,8 @@ impl Run<'_> {
     /// The uncommitted changes in the version that this push gives the service.
     fn uncommitted(&self, name: &ServiceName) -> Option<Uncommitted> {
         let stored = self.state.deployments.services.get(name);
-        if stored.is_some_and(|stored| stored.rollback.is_some_and(|rollback| rollback.lasts)) {
+        let lasts = stored.is_some_and(Deployment::has_lasting_rollback);
+        if lasts && stays_rolled_back(self.inputs, &self.state, name) {
             None
         } else if self.inputs.keeping.keeps(name) {
             self.state.record.entry(name)?.uncommitted.clone()

@@ -109,7 +109,13 @@ pub(crate) fn adopt(
                 last = Some(version);
             }
             if let Some(rendered) = &rendered {
+                if has_list_template(service) && held.grant_file(name) != rendered.grant_file(name)
+                {
+                    mismatched.insert(name.clone());
+                }
                 mismatched.extend(mismatches(name, held, rendered));
+            } else if has_list_template(service) {
+                mismatched.insert(name.clone());
             }
             if world.machine(node).note(name).is_none() {
                 notes.push((node.clone(), name.clone(), note));
@@ -277,6 +283,11 @@ fn with_delivered_sources(
         }
     }
     version
+}
+
+fn has_list_template(service: &Service) -> bool {
+    let mut provides = service.provides.iter();
+    provides.any(|provides| !provides.provider.kind().sources().is_empty())
 }
 
 /// The services whose settings in the checkout are not those from which `held` was rendered.

@@ -21,6 +21,9 @@ pub(crate) struct DeployedMesh {
 impl DeployedMesh {
     pub fn new(checkout: &Mesh, state: &State, record: &Record, deploy: &DeployOptions) -> Self {
         let mut mesh = settings(checkout, record, deploy);
+        if deploy.recovers {
+            (mesh.nodes).retain(|node, _| !is_given_up(checkout, record, node));
+        }
         for entry in record.entries() {
             add_entry(&mut mesh, entry);
         }
@@ -172,6 +175,15 @@ fn drop_predecessors(mesh: &mut Mesh, state: &State) {
     });
 }
 
+/// Whether `grid forget` has ended the entry of a machine with services, and the checkout places none there.
+fn is_given_up(checkout: &Mesh, record: &Record, node: &NodeName) -> bool {
+    let mut instances = record.deployed.instances.values();
+    let mut services = checkout.services.values();
+    !record.deployed.nodes.contains_key(node)
+        && instances.any(|instances| instances.contains_key(node))
+        && !services.any(|service| service.nodes.contains(node))
+}
+
 /// The namesakes of the lost machines of `service`, or else those on which the checkout has it or its successor.
 fn recovery_machines(
     checkout: &Mesh,
@@ -184,8 +196,9 @@ fn recovery_machines(
         .deployed
         .instances(name)
         .map(|(node, _)| node.clone());
-    let (mut nodes, gone): (BTreeSet<_>, BTreeSet<_>) =
-        recorded.partition(|node| checkout.nodes.contains_key(node));
+    let (mut nodes, gone): (BTreeSet<_>, BTreeSet<_>) = recorded.partition(|node| {
+        checkout.nodes.contains_key(node) && !is_given_up(checkout, record, node)
+    });
     let is_interrupted_move = nodes.is_empty() && gone.is_empty();
     if !gone.is_empty() || is_interrupted_move {
         let heirs = heirs(checkout, state, name).flat_map(|heir| &heir.nodes);

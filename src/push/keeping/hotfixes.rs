@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use super::refusals::{Effect, Refusal};
 use crate::push::versions::Record;
 use crate::state::deployed::{InputDigests, Uncommitted};
+use crate::state::deployment::Deployment;
+use crate::store::State;
 use crate::types::text::short_list;
 use crate::types::{Digest, FindingKind, ServiceName};
 
@@ -29,15 +31,24 @@ impl WorkingCopy {
         })
     }
 
-    pub(crate) fn refusals(&self, record: &Record) -> Vec<Refusal> {
+    pub(crate) fn refusals(&self, state: &State, record: &Record) -> Vec<Refusal> {
         let refusal = |(name, current): (&ServiceName, &InputDigests)| {
+            let stored = state.deployments.services.get(name);
+            if stored.is_some_and(Deployment::has_lasting_rollback) {
+                return None;
+            }
             let deployed = record.entry(name)?.uncommitted.as_ref()?;
             let files = still_committed(&deployed.committed, current);
             let is_undone =
                 !files.is_empty() && deployed.checkout != Digest::of(self.id.as_bytes());
             is_undone.then(|| Refusal {
                 service: name.clone(),
-                effect: Effect::KeepsVersion,
+                // A change of the declaration may be the placement itself.
+                effect: if has_committed_entry(&deployed.committed, current) {
+                    Effect::KeepsVersion
+                } else {
+                    Effect::KeepsVersionAndMoves
+                },
                 kind: FindingKind::General,
                 message: format!(
                     "{name} keeps its deployed version, because {} deployed it with uncommitted changes of {}, which this checkout lacks",
@@ -54,10 +65,18 @@ impl WorkingCopy {
 fn still_committed<'a>(committed: &'a InputDigests, current: &InputDigests) -> Vec<&'a str> {
     let files = committed.files.iter();
     let files = files.filter(|(path, digest)| current.files.get(*path) == Some(digest));
-    let entries = committed.entry.iter().zip(&current.entry);
-    let entry = entries.filter(|(committed, current)| committed.0 == current.0);
-    let declaration = entry.flat_map(|((_, files), _)| files);
-    (declaration.map(|path| path.as_str()))
+    let mut declaration: &[_] = &[];
+    if let Some((_, files)) = &committed.entry
+        && has_committed_entry(committed, current)
+    {
+        declaration = files;
+    }
+    (declaration.iter().map(|path| path.as_str()))
         .chain(files.map(|(path, _)| path.as_str()))
         .collect()
+}
+
+fn has_committed_entry(committed: &InputDigests, current: &InputDigests) -> bool {
+    let entries = committed.entry.as_ref().zip(current.entry.as_ref());
+    entries.is_some_and(|(committed, current)| committed.0 == current.0)
 }

@@ -24,6 +24,8 @@ pub(super) struct KeptService {
     pub course: Course,
     /// The machines that had acknowledged the service before the push.
     pub holders: BTreeSet<NodeName>,
+    /// Whether the service may start on new machines, and leave others.
+    pub moves: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -64,6 +66,7 @@ pub(super) fn load<'a>(
             course: stored.map_or(Course::Stays, |stored| course(name, stored, deploy)),
             holders: holders.map(|(node, _)| node.clone()).collect(),
             deployed,
+            moves: false,
         };
         (name.clone(), service)
     });

@@ -156,7 +156,7 @@ impl<'a> Keeping<'a> {
             let composer = Composer::new(mesh, Arc::clone(inputs.sources));
             let mut holds = frozen_versions::refusals(&composer, mesh, state)?;
             holds.extend(rollbacks::refusals(&composer, mesh, state));
-            holds.extend(deploy.working_copy.refusals(&state.record));
+            holds.extend(deploy.working_copy.refusals(state, &state.record));
             absent::record_exposures(&[mesh], state);
             let absent = Absent::find(mesh, false, state);
             let world = state.world(mesh);

@@ -60,6 +60,8 @@ pub(crate) enum Effect {
     KeepsVersionWithCompanions,
     /// Like `KeepsVersion`, but the settings other than its machines and providers arrive.
     KeepsOnlyVersion,
+    /// Like `KeepsVersion`, but the service goes to the machines that the checkout gives it.
+    KeepsVersionAndMoves,
     /// Nothing of the service changes, also in a rollback. This is for a fault in a setting of another service or machine.
     Freezes,
     /// The fault is deployed already, so holding anything back would not help.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use jiff::civil::Date;
 
+use super::kept_service::Course;
 use super::{Keeping, KeepingProgress};
 use crate::compose::rules::services::Wait;
 use crate::compose::sources::Sources;
@@ -49,7 +50,14 @@ impl Keeping<'_> {
             let secrets = obstacle.secrets.iter();
             missed.extend(secrets.map(|secret| format!("take the current value of {secret}")));
             let is_refused = self.refusals.iter().any(|one| one.service == *name);
-            if self.scope.rolls_back(name) && !is_refused {
+            let awaits_rollback = match self.services.get(name).map(|kept| &kept.course) {
+                Some(Course::Returns(version)) => {
+                    let running = world.machine(node).version(name);
+                    running.is_some_and(|running| running != version.id)
+                }
+                _ => false,
+            };
+            if (self.scope.rolls_back(name) || awaits_rollback) && !is_refused {
                 missed.push("be rolled back".to_owned());
             } else if held.is_none() && !is_refused && world.mesh.services.contains_key(name) {
                 missed.push("start".to_owned());

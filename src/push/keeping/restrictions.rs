@@ -200,7 +200,7 @@ impl Machine<'_> {
         }
         if !service.nodes.contains(node) {
             let is_retained = world.handovers().has_extra_route(name, node);
-            return Ok((!is_retained).then_some(Restriction::Frozen));
+            return Ok((!is_retained && !kept.moves).then_some(Restriction::Frozen));
         }
         self.require_delivered_secrets(name)?;
         if keeping.scope.rolls_back(name) {
@@ -274,7 +274,7 @@ impl Machine<'_> {
         kept: &KeptService,
     ) -> Result<Option<Restriction>, String> {
         // Its only send there has not arrived.
-        if self.note(name).is_none() && !self.keeping.recovers {
+        if self.note(name).is_none() && !self.keeping.recovers && !kept.moves {
             return Ok(Some(Restriction::Frozen));
         }
         let stored = self.comparison.world.deployments.services.get(name);

@@ -61,10 +61,23 @@ pub(super) fn hold_refused(
             && own
                 .clone()
                 .all(|one| one.effect == Effect::KeepsOnlyVersion);
+        let moves = own.clone().next().is_some()
+            && own
+                .clone()
+                .all(|one| one.effect == Effect::KeepsVersionAndMoves);
         // A new address may be the reason of the refusal.
         let may_return = absent.contains(name) || own.all(|one| one.kind != FindingKind::Access);
         hold(&mut mesh, name, holds_only_version, state);
-        if let Some(service) = mesh.services.get_mut(name) {
+        let placed = declared.services.get(name).zip(kept.get_mut(name));
+        if moves && let Some((service, (declared, kept))) = mesh.services.get_mut(name).zip(placed)
+        {
+            kept.moves = true;
+            service.nodes.clone_from(&declared.nodes);
+            if let Some((provides, new)) = service.provides.as_mut().zip(declared.provides.as_ref())
+            {
+                provides.host.clone_from(&new.host);
+            }
+        } else if let Some(service) = mesh.services.get_mut(name) {
             let nodes = if may_return {
                 layout.machines(service)
             } else {

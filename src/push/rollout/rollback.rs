@@ -39,7 +39,7 @@ pub enum RollbackError {
         kept: Vec<u64>,
     },
     /// The version needs a provider that the service no longer consumes.
-    #[error("that version needs {0}, which is no longer in `consumes`")]
+    #[error("that version needs {0}, which is no longer in `consumes`, or is not deployed")]
     MissingProvider(ServiceName),
     /// A file of the version is neither in the store nor in the checkout.
     #[error(

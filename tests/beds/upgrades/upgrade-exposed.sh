@@ -69,14 +69,14 @@ shows_password() {
   sleep 0.5
   grep -aqF "$(at web cat /var/lib/grid/shop/current/services/app/bindings/cache/password)" "$B/capture"
 }
-survives_rollback_and_cut() {
+survives_rollback_and_cut() { # STATUS
   sed -i s/first/second/ "$MESH/shop.py"
   push 4
   expect second visit
-  grid 0 rollback app
+  grid "$1" rollback app
   expect first visit
   grid 0 rotate --cut db/app cache/app
-  grid 0 push --behind --keep-versions
+  grid "$1" push --behind --keep-versions
   expect first visit
   sed -i s/second/first/ "$MESH/shop.py"
 }
@@ -102,7 +102,7 @@ says '`encrypt = true`'
 expect "5432 6379 8000" open_ports
 shows_password || fail "the capture cannot see a password"
 no_visit_failed
-survives_rollback_and_cut
+survives_rollback_and_cut 0
 seen "without the keys, the push named both and cut no client, and a rollback and a cut kept the site up"
 
 encrypt=true
@@ -117,7 +117,7 @@ seen "a new port was closed beside the open ones"
 
 at data sh -ec 'printf "#!/bin/sh\nexit 1\n" >/usr/local/sbin/nft && chmod +x /usr/local/sbin/nft'
 firewall=true
-survives_rollback_and_cut
+survives_rollback_and_cut 4
 push 4
 says '`firewall = false`'
 at data rm /usr/local/sbin/nft

@@ -179,3 +179,22 @@ fn a_mistake_in_another_service_stops_no_rollback() {
     }
     assert_no_failure(&failures);
 }
+
+#[test]
+fn a_recovery_leaves_out_a_forgotten_machine_that_is_still_declared() {
+    require!("git");
+    let team = deployed();
+    team.grid(FULL, "backup --all BENCH/backups").exits(0);
+    team.remove("machines/a");
+    team.grid(FULL, "forget a --yes").exits(0);
+    team.add_machine("c");
+    team.edit("nodes = [\"a\"]", "nodes = ['c']");
+    team.edit("node = \"a\"", "node = 'c'");
+    team.commit();
+    team.grid(FULL, "restore --all BENCH/backups --yes")
+        .exits(0);
+    assert_eq!(team.read("c", "app/uploads/photo"), "uploaded");
+    assert_eq!(team.machines_of("app"), ["c"]);
+    assert_eq!(team.machines_of("side"), ["c"]);
+    team.push().exits(0);
+}

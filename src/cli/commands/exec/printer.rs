@@ -174,7 +174,7 @@ impl<'a> EventPrinter<'a> {
             .collect();
         for line in self.secrets.redact_cut_start(&stream).lines() {
             let line = self.secrets.redact(line.to_owned());
-            print_error(&Line::of(line.replace('\t', " ")));
+            print_error(&Line::of(line.replace('\t', " ")).verbatim());
         }
     }
 
