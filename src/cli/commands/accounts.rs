@@ -14,6 +14,7 @@ use crate::cli::output::phrases::short_list;
 use crate::cli::ui::Line;
 use crate::cli::view::{Changed, ConsumerRelation};
 use crate::kinds::Access;
+use crate::mesh::CheckoutState;
 use crate::mesh::Mesh;
 use crate::ops::accounts::databases::{IssueOptions, own_database_warning};
 use crate::ops::accounts::{self, select::AccountError};
@@ -113,6 +114,10 @@ pub struct RotateArguments {
 
 pub(super) fn issue(context: &mut Context, arguments: &IssueArguments) -> crate::cli::Result {
     let mut writing = context.writing("issue", Duration::ZERO)?;
+    // An outside consumer may take the name of a service whose removal is not pushed yet.
+    if arguments.outside && writing.loaded.checkout_state == CheckoutState::Current {
+        writing.loaded.use_declared();
+    }
     let (mesh, state) = (&writing.loaded.mesh, &mut writing.state);
     let options = IssueOptions {
         outside: arguments.outside,

@@ -51,6 +51,7 @@ s3 my-bucket -X PUT
 transcript 0 data 1
 seen "the transcripts are current, and visitors got the right version after each step"
 
+grid 0 rollback app --end
 write_server hello
 declare_from getting-started
 echo TOKEN=local >"$MESH/.env"
