@@ -11,6 +11,7 @@ mod exposures;
 mod fence;
 mod forecasts;
 mod former_secrets;
+mod haproxy_credentials;
 mod haproxy_draining;
 mod haproxy_ties;
 mod health;

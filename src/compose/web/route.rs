@@ -71,7 +71,7 @@ pub(in crate::compose) fn route_files(
         ("servers".to_owned(), servers),
         (
             "backend".to_owned(),
-            weighting + &backend(route, check, &has_hop),
+            weighting + &backend(world, route, check, &has_hop),
         ),
     ];
     if route.is_guarded() {
@@ -147,7 +147,12 @@ fn settings(mesh: &MeshName, route: &Route, has_agent: bool) -> String {
 }
 
 /// The lines of the backend, which must not depend on the rest of the configuration. `has_hop` has each server's entry.
-fn backend(route: &Route, check: Option<&HttpCheck>, has_hop: &[bool]) -> String {
+fn backend(
+    world: &World<'_>,
+    route: &Route,
+    check: Option<&HttpCheck>,
+    has_hop: &[bool],
+) -> String {
     let mut backend = check.and_then(health_check).unwrap_or_default();
     if has_hop.contains(&true) {
         if backend.is_empty() {
@@ -171,7 +176,7 @@ fn backend(route: &Route, check: Option<&HttpCheck>, has_hop: &[bool]) -> String
     let first_http_rule = leading.iter().position(is_http_rule);
     leading.insert(
         first_http_rule.unwrap_or(leading.len()),
-        hide_credentials(&route.service),
+        hide_credentials(world, route),
     );
     backend.extend(leading);
     if has_hop.contains(&true) && has_hop.contains(&false) {

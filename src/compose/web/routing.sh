@@ -40,8 +40,8 @@ print_path_rules() {
 		http-request deny status 400 if has_paths { path -m found } !decoded || has_paths { path_sub %00 }
 		http-request set-var(txn.decoded) 'var(txn.decoded),regsub(";[^/\x5c]*","",g),regsub("[/\x5c]+",/,g)'
 		http-request deny status 400 if { var(txn.decoded) -m sub /./ /../ }
-		acl ambiguous path_reg -i '//|[;\x5c]|%(2[d-f]|3[0-9b]|[46][1-9a-f]|5[0-9acf]|7[0-9ae])'
-		http-request set-var(txn.ambiguous) bool(1) if has_paths ambiguous
+		acl unambiguous path_reg -i '^(?!.*(?://|[;\x5c]|%(?:2[d-f]|3[0-9b]|[46][1-9a-f]|5[0-9acf]|7[0-9ae])))'
+		http-request set-var(txn.ambiguous) bool(1) if has_paths { path -m found } !unambiguous
 	END
 	grep / "$state/owners" | LC_ALL=C sort | while read -r claim owner; do
 		prefix=/${claim#*/}

@@ -50,6 +50,7 @@ pub(crate) struct Route {
     pub infers_process: bool,
     /// Whether `web.pages` is unset.
     pub tests_home_page: bool,
+    pub hides_credentials: bool,
     /// In lower case, and without characters that need quoting, other than the `*` of a wildcard.
     pub domains: Vec<String>,
     /// `DOMAIN/PREFIX` for each prefix on each domain of the parent.

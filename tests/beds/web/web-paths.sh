@@ -149,12 +149,12 @@ test_routing() {
 }
 
 test_credentials() {
-  for path in {,/static,/api,/api/staff}/bindings/db/{password,uri} /{,a/b/,%zz/../}front.env /api/api.env \
+  for path in "/front.env/%$(printf '25%.0s' {1..5000})/.." /{,a/b/,%zz/../}front.env /api/api.env \
     /{%66ront%2Eenv,%2566ront.env,front.env/,'front.env;a','front.env?a',front.docker.env,a%2ffront.env} \
-    /%62indings%2Fdb%5cpassword /bindings//db/./uri /api/staff/staff.env; do
+    /api/staff/staff.env; do
     [[ $(status "$path") = 40[04] ]] || fail "$path reaches the application"
   done
-  for path in /vault.env /%zz/../%76ault.env /a/../bindings/db/password; do
+  for path in /vault.env /%zz/../%76ault.env; do
     expect 404 get edge "$path" --no-fail --path-as-is -H 'Host: vault.shop.example' -o /dev/null -w '%{http_code}'
   done
   for path in /{bindings,password,bindings/db,account/password,bindings/uris,front.envelope,my-front.env} \

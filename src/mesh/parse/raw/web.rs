@@ -51,6 +51,8 @@ pub(crate) struct Web {
     pub timeout: Option<Limit>,
     /// The longest wait for open requests before a process stops, up to "1h". Default: "30s", or "10s" while new requests are held.
     pub drain_timeout: Option<Limit>,
+    /// `false` forwards the paths that look like those of the service's credentials, such as "/docs/NAME.env".
+    pub hide_credentials: Option<bool>,
     /// Additional lines for HAProxy's backend, like "balance leastconn".
     #[serde(default)]
     pub haproxy: Vec<At<String>>,

@@ -145,6 +145,7 @@ pub(super) fn parse(
         service: service.clone(),
         infers_process: web.process.is_none(),
         tests_home_page: web.pages.is_none(),
+        hides_credentials: web.hide_credentials.unwrap_or(true),
         domains,
         paths: Vec::new(),
         under: None,
