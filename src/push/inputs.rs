@@ -174,6 +174,18 @@ impl<'a> Inputs<'a> {
         node.is_some_and(|node| node.hold_in_force(self.options.today).is_some())
     }
 
+    /// Whether this push leaves the rollback of `name` in force.
+    pub fn stays_rolled_back(&self, state: &State, name: &ServiceName) -> bool {
+        let stored = state.deployments.services.get(name);
+        let stored = stored.filter(|one| one.rollback.is_some());
+        let Some((service, stored)) = self.mesh.services.get(name).zip(stored) else {
+            return false;
+        };
+        let declaration = (self.mesh, &state.deployments.images);
+        let declared = (self.composer.versions).get(declaration, service, Some(stored));
+        declared.is_ok_and(|version| stored.applies_to(version.id))
+    }
+
     /// A restart leaves the other machines alone.
     pub fn is_in_scope(&self, node: &NodeName) -> bool {
         self.deploy.scope.restarted().is_none() || self.options.names(node)

@@ -15,7 +15,6 @@ use crate::push::inputs::Inputs;
 use crate::push::keeping::connections;
 use crate::push::progress::Progress;
 use crate::push::refusals::{Effect, Refusal};
-use crate::push::rollbacks::stays_rolled_back;
 use crate::push::step::Description;
 use crate::push::stored_state::StoredState;
 use crate::state::data::{Item, Place};
@@ -89,7 +88,7 @@ pub(in crate::push) fn review(
         .filter(|one| one.verdict == Verdict::Harmless)
     {
         if let (Edit::Path { path, .. }, name) = (&record.edit, &record.service)
-            && stays_rolled_back(inputs, state, name)
+            && inputs.stays_rolled_back(state, name)
         {
             let mesh = reviewed.mesh.get_or_insert_with(|| declared.clone());
             edits::add_dropped_paths(mesh, [record].into_iter());

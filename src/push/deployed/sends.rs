@@ -3,7 +3,6 @@
 use super::entries::propose;
 use super::notes::{CurrentSecrets, NoteCache};
 use crate::push::batch::Send;
-use crate::push::rollbacks::stays_rolled_back;
 use crate::push::run::Run;
 use crate::state::deployed::Uncommitted;
 use crate::state::deployment::Deployment;
@@ -29,7 +28,7 @@ impl Run<'_> {
     fn uncommitted(&self, name: &ServiceName) -> Option<Uncommitted> {
         let stored = self.state.deployments.services.get(name);
         let lasts = stored.is_some_and(Deployment::has_lasting_rollback);
-        if lasts && stays_rolled_back(self.inputs, &self.state, name) {
+        if lasts && self.inputs.stays_rolled_back(&self.state, name) {
             None
         } else if self.inputs.keeping.keeps(name) {
             self.state.record.entry(name)?.uncommitted.clone()

@@ -4,7 +4,6 @@ use super::refusals::{Effect, Refusal};
 use crate::compose::rules::rollouts::missing_provider;
 use crate::compose::{Composer, reads_removed_secret};
 use crate::mesh::Mesh;
-use crate::push::inputs::Inputs;
 use crate::push::stored_state::StoredState;
 use crate::state::deployment::Deployment;
 use crate::store::State;
@@ -58,25 +57,6 @@ fn refusals_in_push(composer: &Composer, mesh: &Mesh, state: &State, push: u64) 
         })
     };
     stored.filter_map(refusal).collect()
-}
-
-/// Whether a plain push leaves the rollback of `name` in force.
-pub(in crate::push) fn stays_rolled_back(
-    inputs: &Inputs<'_>,
-    state: &State,
-    name: &ServiceName,
-) -> bool {
-    let stored = state.deployments.services.get(name);
-    let stored = stored.filter(|one| one.rollback.is_some());
-    let Some((service, stored)) = inputs.mesh.services.get(name).zip(stored) else {
-        return false;
-    };
-    let declaration = (inputs.mesh, &state.deployments.images);
-    let declared = inputs
-        .composer
-        .versions
-        .get(declaration, service, Some(stored));
-    declared.is_ok_and(|version| stored.applies_to(version.id))
 }
 
 /// The deployments once the rollback of `name` has ended, with those of the followers that it took along.
