@@ -41,6 +41,8 @@ pub(crate) use traits::{DatabaseTraits, SessionControl, Traits, is_built_in};
 
 use serde::{Deserialize, Serialize};
 
+use crate::types::ServiceName;
+
 /// The published schema lists the kinds under `anyOf`.
 fn as_any_of(schema: &mut schemars::Schema) {
     if let Some(kinds) = schema.remove("oneOf") {
@@ -91,6 +93,10 @@ macro_rules! kinds {
 
             /// Parses the kind-specific keys of a `consumes` table.
             pub fn read_wants<'de, D: serde::Deserializer<'de>>(&self, rest: D) -> Result<Wants, D::Error> {
+                // The stored form has a field that is no key.
+                if let Self::Redis(_) = self {
+                    return RedisWants::read(rest).map(Wants::Redis);
+                }
                 match self {
                     $(Self::$variant(_) => $wants::deserialize(rest).map(Wants::$variant),)*
                 }
@@ -148,6 +154,25 @@ impl Wants {
             Self::Redis(wants) => wants.client_options(),
             Self::Rabbitmq(wants) => wants.client_options(),
             Self::Custom(_) => ClientOptions::new(None, None, None),
+        }
+    }
+
+    /// Whether the consumer's own name selects its vhost or key prefix.
+    pub(crate) fn has_default_namespace(&self) -> bool {
+        match self {
+            Self::Redis(wants) => wants.has_default_prefix(),
+            Self::Rabbitmq(wants) => wants.has_default_vhost(),
+            Self::Postgresql(_) | Self::Mysql(_) | Self::Custom(_) => false,
+        }
+    }
+
+    /// Gives `consumer` the default vhost or key prefix of the name `origin`.
+    pub(crate) fn use_namespace_of(&mut self, origin: &ServiceName, consumer: &ServiceName) {
+        let former = Some(origin).filter(|origin| *origin != consumer);
+        match self {
+            Self::Redis(wants) => wants.use_prefix_of(former),
+            Self::Rabbitmq(wants) => wants.use_vhost_of(former),
+            Self::Postgresql(_) | Self::Mysql(_) | Self::Custom(_) => {}
         }
     }
 

@@ -46,8 +46,10 @@ impl DatabaseKind for Mysql {
     const MAX_USERNAME_BYTES: usize = 32;
     const CONNECT: &'static str = include_str!("mysql/connect.sh");
     const SCRIPT: &'static str = include_str!("mysql/load.sh");
-    const PROGRAMS: &'static [(&'static str, &'static str)] =
-        &[("plan_awk", include_str!("mysql/plan.awk"))];
+    const PROGRAMS: &'static [(&'static str, &'static str)] = &[
+        ("plan_awk", include_str!("mysql/plan.awk")),
+        ("inherit_sql", include_str!("mysql/inherit.sql")),
+    ];
     const REMOVAL_ROWS: &'static str = "leaving\n";
 
     fn client(&self) -> Option<&Command> {

@@ -78,6 +78,7 @@ impl DatabaseKind for Postgresql {
         ("accounts_sql", include_str!("postgresql/accounts.sql")),
         ("warnings_sql", include_str!("postgresql/warnings.sql")),
         ("objects_sql", include_str!("postgresql/objects.sql")),
+        ("inherit_sql", include_str!("postgresql/inherit.sql")),
         ("replica_sql", include_str!("postgresql/replica.sql")),
     ];
 

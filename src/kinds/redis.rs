@@ -172,16 +172,47 @@ struct Options {
     /// Sets query parameters of the URL. `""` removes one, and `{ca}` stands for the file of the trusted CAs.
     #[serde(default, skip_serializing_if = "Query::is_empty")]
     query: Query,
+    /// The former name of the consumer, which the default prefix has. Unlike `prefix`, it leaves the keys of `client` open.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    origin: Option<ServiceName>,
 }
 
 /// A consumer's key prefix and access on a Redis or Valkey provider.
-#[derive(
-    Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(transparent)]
 pub struct RedisWants(#[schemars(with = "Options")] Arc<Options>);
 
+/// Reads the stored form.
+impl<'de> Deserialize<'de> for RedisWants {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        #[derive(Deserialize)]
+        #[serde(deny_unknown_fields)]
+        struct Stored {
+            origin: Option<ServiceName>,
+            #[serde(flatten)]
+            options: Options,
+        }
+        let Stored { origin, options } = Stored::deserialize(deserializer)?;
+        Ok(Self(Arc::new(Options { origin, ..options })))
+    }
+}
+
 impl RedisWants {
+    /// Reads the keys of a declaration.
+    pub(super) fn read<'de, D: serde::Deserializer<'de>>(keys: D) -> Result<Self, D::Error> {
+        Options::deserialize(keys).map(|options| Self(Arc::new(options)))
+    }
+
+    pub(super) fn has_default_prefix(&self) -> bool {
+        self.0.prefix.is_none() && self.0.origin.is_none()
+    }
+
+    /// Selects the default prefix of a former name, or else of the consumer.
+    pub(super) fn use_prefix_of(&mut self, former: Option<&ServiceName>) {
+        Arc::make_mut(&mut self.0).origin = former.cloned();
+    }
+
     pub(crate) fn prefix_of(&self, mesh: &MeshName, consumer: &ServiceName) -> String {
         self.0.prefix(mesh, consumer)
     }
@@ -236,7 +267,7 @@ impl Options {
         match &self.prefix {
             Some(prefix) => prefix.as_str().to_owned(),
             // Keys cannot carry a mark, so the mesh's name keeps two meshes on one server apart.
-            None => format!("{mesh}:{consumer}:"),
+            None => format!("{mesh}:{}:", self.origin.as_ref().unwrap_or(consumer)),
         }
     }
 

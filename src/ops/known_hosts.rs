@@ -8,6 +8,7 @@ use camino::Utf8Path;
 use super::store::ownership::other_environments;
 use crate::delivery::{CourierSettings, HostIdentity, HostKey, Target};
 use crate::mesh::{self, CourierKind, Loaded, Mesh, SourceNeed};
+use crate::types::NodeName;
 use crate::types::atomic_file::StagedFile;
 
 fn read(path: &Utf8Path) -> io::Result<String> {
@@ -18,7 +19,7 @@ fn read(path: &Utf8Path) -> io::Result<String> {
 }
 
 /// Whether the file has keys under the name of `key`, but not this one.
-pub(crate) fn has_only_other_keys(path: &Utf8Path, key: &HostKey) -> io::Result<bool> {
+fn has_only_other_keys(path: &Utf8Path, key: &HostKey) -> io::Result<bool> {
     let text = read(path)?;
     let keys = text.lines().filter_map(|line| {
         let mut words = line.split_whitespace();
@@ -29,33 +30,59 @@ pub(crate) fn has_only_other_keys(path: &Utf8Path, key: &HostKey) -> io::Result<
     Ok(!keys.is_empty() && !keys.contains(&key.key.as_str()))
 }
 
-/// Describes a machine, of any environment, that has the name of `target` in known_hosts but another proxy.
-pub(crate) fn colliding_machine(
+/// Another machine whose key a new one would replace.
+pub(crate) enum Collision {
+    /// Its proxy may lead to another host.
+    Proxy(NodeName),
+    /// Nothing shows whether two environments reach one host at one address: a VPN may decide. Has its description.
+    Environment(String),
+}
+
+/// The machines of `mesh` that have `name` in known_hosts.
+fn namesakes<'a>(
+    mesh: &'a Mesh,
+    name: &'a str,
+    settings: &'a CourierSettings,
+) -> impl Iterator<Item = (&'a NodeName, HostIdentity)> {
+    let nodes = mesh.nodes.values();
+    let nodes =
+        nodes.filter(|node| matches!(node.courier, CourierKind::Ssh | CourierKind::Openssh));
+    let identities = nodes.map(move |node| {
+        let identity = HostIdentity::read(&Target::new(mesh, node), settings);
+        (&node.name, identity)
+    });
+    identities.filter(move |(_, identity)| identity.is_known_as(name))
+}
+
+/// What speaks against writing the `key` of `target` to `path`. A collision of proxies comes first.
+pub(crate) fn find_collision(
     loaded: &Loaded,
     target: &Target,
     settings: &CourierSettings,
-) -> Option<String> {
-    let own = HostIdentity::read(target, settings);
-    let find_in = |mesh: &Mesh| {
-        let mut nodes = mesh.nodes.values();
-        let found = nodes.find(|node| {
-            matches!(node.courier, CourierKind::Ssh | CourierKind::Openssh)
-                && own.collides_with(&HostIdentity::read(&Target::new(mesh, node), settings))
-        });
-        found.map(|node| node.name.to_string())
-    };
+    path: &Utf8Path,
+    key: &HostKey,
+) -> io::Result<Option<Collision>> {
+    let replaces = has_only_other_keys(path, key)?;
+    if replaces {
+        let own = HostIdentity::read(target, settings);
+        let mut others = namesakes(&loaded.mesh, &key.name, settings);
+        if let Some((node, _)) = others.find(|(_, other)| !other.has_proxy_of(&own)) {
+            return Ok(Some(Collision::Proxy(node.clone())));
+        }
+    }
+    let is_in_use = |name: &str| namesakes(&loaded.mesh, name, settings).next().is_some();
     let directory = &settings.declaration_dir;
-    find_in(&loaded.mesh).or_else(|| {
-        let others = other_environments(directory, loaded.environment());
-        others.iter().find_map(|environment| {
-            let other = mesh::load_as(directory, environment.as_ref(), SourceNeed::Optional);
-            let node = find_in(&other.ok()?.mesh)?;
-            Some(match environment {
-                Some(name) => format!("{node} of environment {name}"),
-                None => format!("{node} of the base declaration"),
-            })
-        })
-    })
+    let others = other_environments(directory, loaded.environment());
+    Ok(others.iter().find_map(|environment| {
+        let other = mesh::load_as(directory, environment.as_ref(), SourceNeed::Optional).ok()?;
+        // A key in the operator's own file would stay, but the new one would be accepted beside it.
+        let (node, _) = namesakes(&other.mesh, &key.name, settings)
+            .find(|(_, identity)| replaces || identity.rejects(key, is_in_use))?;
+        Some(Collision::Environment(match environment {
+            Some(name) => format!("{node} of environment {name}"),
+            None => format!("{node} of the base declaration"),
+        }))
+    }))
 }
 
 /// Replaces the machine's key of this type. The new line precedes all other keys, because a host's first entry decides

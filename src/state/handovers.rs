@@ -16,6 +16,9 @@ pub(crate) struct Handovers {
     pub successions: BTreeMap<ServiceName, Succession>,
     /// The last `renamed_from` of each service, which outlasts the key.
     pub former_names: BTreeMap<ServiceName, Vec<ServiceName>>,
+    /// By renamed consumer and provider: the name from which its default vhost or key prefix derives.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub origins: BTreeMap<ServiceName, BTreeMap<ServiceName, ServiceName>>,
     /// The replaced balancers, which serve these domains until the operator releases them.
     pub retained: BTreeMap<NodeName, Domains>,
     /// The declared routes that a machine gets although they are not assigned to it.

@@ -23,6 +23,8 @@ pub struct Release {
     migrations: BTreeMap<ServiceName, u64>,
     /// For one send: the services with a `test` of their own.
     pub(crate) tested: Vec<ServiceName>,
+    /// For one send: the port at which each provider's load reaches its server.
+    pub(crate) server_ports: BTreeMap<ServiceName, u16>,
     /// For one send: the services whose files on the machine may have secrets that another store generated.
     pub(crate) foreign: Vec<ServiceName>,
     /// For one send: the services whose directory and data are closed to other users.
@@ -64,6 +66,7 @@ impl Release {
             templates: BTreeSet::new(),
             migrations: BTreeMap::new(),
             tested: Vec::new(),
+            server_ports: BTreeMap::new(),
             foreign: Vec::new(),
             private: Vec::new(),
             rolled_back: Vec::new(),
@@ -86,7 +89,8 @@ impl Release {
         self.masks.get_or_init(|| masks);
     }
 
-    /// Notes which installed files have a `mode` in `mesh`, which other files are templates, and which services have a `test`.
+    /// Notes which installed files have a `mode` in `mesh`, which other files are templates, which services have a `test`,
+    /// and the ports of the providers.
     pub(crate) fn with_declared_modes(mut self, mesh: &Mesh) -> Self {
         let names = self.manifest.services.keys();
         self.declared_modes = names
@@ -101,6 +105,10 @@ impl Release {
         for service in services {
             self.tested
                 .extend(service.test.as_ref().map(|_| service.name.clone()));
+            if let Some(provides) = &service.provides {
+                let port = provides.provider.admin_port().unwrap_or(provides.port);
+                self.server_ports.insert(service.name.clone(), port);
+            }
             for file in &service.files {
                 if let (FilePath::Release(path), FileContent::Template(_)) =
                     (&file.path, &file.content)

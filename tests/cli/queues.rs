@@ -78,6 +78,7 @@ fn invalid_settings_are_reported() {
     for (old, new, message) in [
         ("'celery'", "'celery', database = 16", "from 0 to 15"),
         ("'celery'", "'celery', database = -1", "from 0 to 15"),
+        ("'celery'", "'celery', origin = 'shop'", "origin"),
         ("host =", "replicas = true, host =", "with `replicas`"),
         (
             "host =",
@@ -107,16 +108,15 @@ fn an_edit_that_hides_keys_gets_a_warning() {
     for (old, new, message) in [
         ("database = 3", "database = 4", "`database = 3` in"),
         ("database = 3", "database = 3, prefix = 'x:'", ":app:\"` in"),
-        (
-            "[services.app]",
-            "[services.worker]\nrenamed_from = 'app'",
-            ":app:\"` in",
-        ),
         (".queue", ".jobs", "stay behind in queue"),
     ] {
         bench.file("mesh.toml", &deployed.replace(old, new));
         bench.grid(&["plan"]).prints(message);
     }
+    let renamed = "[services.worker]\nrenamed_from = 'app'";
+    bench.file("mesh.toml", &deployed.replace("[services.app]", renamed));
+    let output = bench.grid(&["plan"]).all();
+    assert!(!output.contains("stay behind"), "{output}");
 }
 
 #[test]
@@ -212,4 +212,30 @@ fn a_revoked_consumer_keeps_its_queue() {
         let uri = bench.read("m/current/services/app/bindings/queue/uri");
         assert!(uri.contains("/2"), "{uri}");
     }
+}
+
+#[test]
+fn a_failed_load_runs_apply_only_if_nothing_listens() {
+    let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = server.local_addr().unwrap().port();
+    let bench = crate::support::one_service("");
+    let started = bench.path("started");
+    bench.edit(
+        "[services.app]",
+        &format!(
+            "[services.queue]\nnode = 'm'\napply = ['touch', {started:?}]\n\
+             provides = {{ kind = 'redis', host = '127.0.0.1', port = {port}, via = ['sh', '-c', 'test -e \"$0\"', {started:?}] }}\n\
+             [services.app]\nconsumes.queue.test_login = false"
+        ),
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    std::fs::remove_file(&started).unwrap();
+    bench.grid(&["rotate", "queue/app"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(4);
+    assert!(!started.exists());
+    drop(server);
+    bench
+        .grid(&["push", "--behind"])
+        .exits(0)
+        .prints("found no server");
 }

@@ -23,6 +23,7 @@ fn nothing_is_restarted_or_built() {
     assert_eq!(
         fixture.grid(&["plan"]).stdout(),
         "prepare the image of named
+inspect the data of mysql on box
 inspect the data of postgresql on box
 round 0
   box

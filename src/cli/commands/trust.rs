@@ -15,7 +15,7 @@ use crate::cli::view::{ChangeView, Changed};
 use crate::delivery::host_key_prompt::HostKeyPrompt;
 use crate::delivery::{CourierSettings, HostKey, Target, fingerprint_command, host_keys};
 use crate::mesh::{CourierKind, SelectError};
-use crate::ops::known_hosts;
+use crate::ops::known_hosts::{self, Collision};
 use crate::types::NodeName;
 
 /// The push holds the store's lock meanwhile.
@@ -34,6 +34,9 @@ pub struct Arguments {
     node: String,
     /// The host key fingerprint, as printed by ssh-keygen: SHA256:…
     fingerprint: String,
+    /// Replace the key although another environment uses it, because both have this one machine
+    #[arg(long)]
+    shared: bool,
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
@@ -86,10 +89,11 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         return Err(mismatch(&name, &offered));
     };
     let path = writing.folder.join("known_hosts");
-    if known_hosts::has_only_other_keys(&path, key).map_err(|error| write_error(&path, &error))?
-        && let Some(other) = known_hosts::colliding_machine(&writing.loaded, &target, &settings)
-    {
-        return Err(collision(&name, &other, key));
+    let found = known_hosts::find_collision(&writing.loaded, &target, &settings, &path, key);
+    match found.map_err(|error| write_error(&path, &error))? {
+        Some(Collision::Environment(_)) if arguments.shared => {}
+        Some(found) => return Err(collision(&name, &found, key)),
+        None => {}
     }
     known_hosts::trust(&path, key).map_err(|error| write_error(&path, &error))?;
     let changed = Changed::Trusted {
@@ -205,15 +209,27 @@ fn mismatch(name: &NodeName, offered: &[HostKey]) -> CommandError {
         .hint("do not trust a key whose fingerprint differs from the one on the machine")
 }
 
-fn collision(name: &NodeName, other: &str, key: &HostKey) -> CommandError {
+fn collision(name: &NodeName, collision: &Collision, key: &HostKey) -> CommandError {
+    let (other, hint) = match collision {
+        Collision::Proxy(other) => (
+            format!("{other}, which has another `ProxyJump` or `ProxyCommand` than {name}"),
+            format!(
+                "give {name} a `HostKeyAlias` of its own in ssh_config, and run this command again"
+            ),
+        ),
+        Collision::Environment(other) => (
+            other.clone(),
+            format!(
+                "if both are one machine, add `--shared`; otherwise make the `address` of {name} a `Host` of its own \
+                 in ssh_config, with `HostName` and `HostKeyAlias`"
+            ),
+        ),
+    };
     let error = anyhow::anyhow!(
-        "the key of {} in known_hosts also serves {other}, which has another `ProxyJump` or `ProxyCommand` than \
-         {name}, so nothing was written",
+        "the key of {} in known_hosts also serves {other}, so nothing was written",
         key.name
     );
-    CommandError::new(Exit::Incomplete, error).hint(format!(
-        "give {name} a `HostKeyAlias` of its own in ssh_config, and run this command again"
-    ))
+    CommandError::new(Exit::Incomplete, error).hint(hint)
 }
 
 fn write_error(path: &Utf8Path, error: &io::Error) -> CommandError {

@@ -44,6 +44,8 @@ reload_all() {
 		[ "$(property "$unit" LoadState)" != not-found ] || fail "systemd has no unit $unit: correct \`units\`, or add its package to \`packages\`"
 		[ "$(property "$unit" UnitFileState)" != disabled ] || systemctl enable --quiet "$unit" || exit
 		reload_unit "$unit"
+		# Debian's unit stays active without a server, and only a start brings one back.
+		[ "$unit" != postgresql ] || systemctl is-active --quiet 'postgresql@*' || systemctl start "$unit" || exit
 	done
 	mark_applied
 }

@@ -1,10 +1,13 @@
 //! Finds the services and domains that are changing hands, for rule 10. No I/O.
 //!
 //! The result follows from the declaration and the acknowledged releases. Only the operator's decisions, the results
-//! of inspections and the retained balancers carry over from the stored record.
+//! of inspections, the origins and the retained balancers carry over from the stored record.
 
 pub(crate) mod domains;
+mod origins;
 mod successions;
+
+pub(crate) use origins::wants_of;
 
 use crate::mesh::Mesh;
 use crate::state::data::DataRecords;
@@ -27,5 +30,6 @@ pub(crate) fn track(mesh: &Mesh, fleet: &Fleet, records: &DataRecords) -> Handov
     let claims = layout.claims();
     layout.add_routes(&claims, &mut handovers);
     layout.add_successions(&claims, &mut handovers);
+    handovers.origins = layout.origins();
     handovers
 }

@@ -74,7 +74,10 @@ impl Layout<'_> {
             .filter(|service| !service.nodes.is_empty())
     }
 
-    fn instances<'s>(&'s self, name: &'s ServiceName) -> impl Iterator<Item = &'s ServiceManifest> {
+    pub(super) fn instances<'s>(
+        &'s self,
+        name: &'s ServiceName,
+    ) -> impl Iterator<Item = &'s ServiceManifest> {
         let services = self.fleet.values().flat_map(|machine| machine.possible());
         services.filter_map(move |(other, held)| (other == name).then_some(held))
     }

@@ -17,6 +17,7 @@ use super::outline::{Outline, Placed, has_revoked_account};
 use super::provider_departure::account_endpoint;
 use super::rollouts::Goals;
 use crate::compose::World;
+use crate::compose::replacements::wants_of;
 use crate::compose::schedule::Outlook;
 use crate::kinds::Wants;
 use crate::mesh::{Consumption, Service};
@@ -75,7 +76,7 @@ pub(super) fn bind(
     if service.nodes.is_empty() {
         return None;
     }
-    let declared = declared(consumer, consumption, provision);
+    let declared = declared(world, consumer, (provider, consumption), provision);
     let used = world.uses.accounts(provider, &consumer.name).rev();
     let used = used.map(|(generation, wants)| Grant {
         consumer: consumer.name.clone(),
@@ -124,11 +125,16 @@ pub(super) fn bind(
 }
 
 /// The grant that the declaration requires: the consumer's newest generation with its current settings.
-pub fn declared(consumer: &Service, consumption: &Consumption, provision: &Provision) -> Grant {
+pub fn declared(
+    world: &World<'_>,
+    consumer: &Service,
+    (provider, consumption): (&ServiceName, &Consumption),
+    provision: &Provision,
+) -> Grant {
     Grant {
         consumer: consumer.name.clone(),
         generation: provision.newest().generation,
-        wants: consumption.wants.clone(),
+        wants: wants_of(world, consumer, provider, &consumption.wants),
     }
 }
 
@@ -225,7 +231,7 @@ pub fn outdated(
             let (Some(consumption), Some(provision)) = parts else {
                 continue; // unreachable: rule 2 binds only declared, minted accounts
             };
-            let wanted = declared(consumer, consumption, provision);
+            let wanted = declared(world, consumer, (provider, consumption), provision);
             if (wanted.generation, &wanted.wants) != (bound.generation, &bound.wants) {
                 let of = found.entry(name.clone()).or_default();
                 of.insert(provider.clone());

@@ -7,6 +7,7 @@ mod sharing;
 
 pub(crate) use self::sharing::{is_sharing, shared_database};
 use crate::compose::World;
+use crate::compose::replacements::wants_of;
 use crate::kinds::Wants;
 use crate::mesh::Mesh;
 use crate::provision::State;
@@ -36,7 +37,10 @@ pub(crate) fn owners(world: &World<'_>, provider: &ServiceName) -> Grants {
         if super::data::leaves_data(world, consumer) {
             continue;
         }
-        if let Some(wants) = wanted(world.mesh, provider, consumer, provision.by_hand) {
+        if let Some(mut wants) = wanted(world.mesh, provider, consumer, provision.by_hand) {
+            if let Some(service) = world.mesh.services.get(consumer) {
+                wants = wants_of(world, service, provider, &wants);
+            }
             grants.insert(Grant {
                 consumer: consumer.clone(),
                 generation: newest.generation,

@@ -166,6 +166,7 @@ impl<'a> PreparedSend<'a> {
             .map(|file| file.size.saturating_add(BYTES_PER_FILE));
         let hashing = sizes.fold(0, u64::saturating_add) / MIN_HASH_RATE;
         let migrations = manifest.migrations().iter();
+        let ports = manifest.server_ports.iter();
         let has_no_image = !request.take_over
             && base.is_some_and(|base| {
                 let mut files = base.files().chain(manifest.files());
@@ -185,6 +186,7 @@ impl<'a> PreparedSend<'a> {
                 kept: texts(changes.kept.keys()),
                 changed: texts(changes.kept.values().flatten()),
                 closing: texts(changes.closing_providers()),
+                server_ports: texts(ports.map(|(name, port)| format!("{name}:{port}"))),
                 patches: expected.iter().flat_map(|(_, tar)| tar.patches()).collect(),
                 verified: verified_ranges(plan, &skipped),
                 skipped: texts(skipped),

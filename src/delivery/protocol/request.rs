@@ -51,6 +51,8 @@ pub(super) struct SendFields {
     pub changed: Vec<String>,
     /// The providers that close an account before other services are prepared.
     pub closing: Vec<String>,
+    /// `PROVIDER:PORT` for each provider.
+    pub server_ports: Vec<String>,
     /// The [patches](super::patch::Patch::line) in the delta archive.
     pub patches: Vec<String>,
     /// The unchanged services whose directories a delta does not verify.
@@ -141,6 +143,7 @@ impl Request {
             ("kept", send.kept.join(" ")),
             ("changed", send.changed.join("\n")),
             ("closing", send.closing.join(" ")),
+            ("server_ports", send.server_ports.join("\n")),
             ("patches", send.patches.join("\n")),
             ("skipped", send.skipped.join(" ")),
             ("verified", send.verified.join("\n")),

@@ -64,13 +64,38 @@ is_list_outdated() {
 # Running providers load first, so that no failed apply can block a revocation.
 load_changed_list() {
 	[ -z "$applies_all$recovering" ] && ! has "$changes" new && is_list_outdated || return 0
-	load_service "$new" && loaded_providers="$loaded_providers $svc"
+	if ! load_service "$new"; then
+		lacks_server || return 1
+		clear_failure
+		note "the load of $svc found no server, and follows its start"
+		if has_step a; then
+			true >"$scratch/serverless.$svc" && require_restartable
+			return
+		fi
+		# This starts the server of a package.
+		meets_requirements "$releases/$new"
+		load_service "$new" || return 1
+	fi
+	loaded_providers="$loaded_providers $svc"
+}
+# Whether the load of $svc has failed because its server is down, and the send can start it.
+lacks_server() {
+	local entry script="$releases/$old/commands/$svc/check"
+	[ "$failure_step" = load ] && ! is_paused || return 1
+	has_step a || grep -qs '^require_server [^ ]' "$releases/$new/commands/$svc/require" || return 1
+	for entry in $request_server_ports; do
+		[ "${entry%:*}" != "$svc" ] || [ "$(listening_sockets "${entry#*:}")" ] || return 0
+	done
+	# The sandbox of a container holds the port of a stopped server.
+	has_image "$old" "$old" && [ -f "$script" ] || return 1
+	announce verify - "$svc_check_timeout"
+	! (trap - HUP PIPE && cd "$workdir" && GRID_RELEASE=$workdir timeout -k 5 "$svc_check_timeout" sh "$script") </dev/null >/dev/null 2>&1 5>&- 6>&-
 }
 select_new_steps() {
 	steps=""
 	if is_frozen; then
 		! is_list_outdated || steps=load
-	elif [ "$applies_all" ] || has "$changes" apply; then
+	elif [ "$applies_all" ] || has "$changes" apply || [ -f "$scratch/serverless.$svc" ]; then
 		steps="apply check load"
 	elif has "$drifted_services" "$svc"; then
 		report_repair "$svc: one of its files had drifted"

@@ -2,9 +2,12 @@
 //!
 //! Only a provider's verdict on an account counts. The script repeats every other attempt, because it can tell why a
 //! connection has failed. So an SSH server that forbids forwarding never looks like a provider that refuses.
+//!
+//! Only IP addresses are forwarded, because the SSH server resolves a name by its own `AddressFamily`.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read, Write};
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -32,6 +35,9 @@ pub(super) fn log_in(
     target: &Target,
     logins: &[Login],
 ) -> Result<BTreeMap<usize, LoginResult>, Failure> {
+    if !logins.iter().any(has_ip_address) {
+        return Ok(BTreeMap::new());
+    }
     let launch = Launch {
         become_root: target.node.become_root,
         arguments: Vec::new(),
@@ -42,6 +48,10 @@ pub(super) fn log_in(
         let forwarder = link.forwarder().filter(|_| is_same_network);
         Ok(forwarder.map_or_else(BTreeMap::new, |forwarder| run_logins(forwarder, logins)))
     })?
+}
+
+fn has_ip_address(login: &Login) -> bool {
+    login.host.parse::<IpAddr>().is_ok()
 }
 
 fn shares_network(link: &mut dyn Link) -> Result<bool, Failure> {
@@ -81,8 +91,8 @@ fn lost(error: io::Error) -> Failure {
 fn run_logins(forwarder: Forwarder<'_>, logins: &[Login]) -> BTreeMap<usize, LoginResult> {
     // Further logins would wait for the same server, or take its last connections.
     let is_stopped = AtomicBool::new(false);
-    let attempt = |(index, login)| {
-        if is_stopped.load(Ordering::Relaxed) {
+    let attempt = |(index, login): (usize, &Login)| {
+        if is_stopped.load(Ordering::Relaxed) || !has_ip_address(login) {
             return None;
         }
         let mut transport = Forwarded {

@@ -21,6 +21,8 @@ pub(super) fn effective_route(target: &Target, system: &OpenSsh) -> Option<Route
     let deadline = Instant::now() + system.settings.timeout;
     let effective = system.effective_config(&target.node, deadline)?;
     let jump = effective.get("proxyjump").and_then(Proxy::jump);
+    let files = ["userknownhostsfile", "globalknownhostsfile"].map(|key| effective.get(key));
+    let files = files.into_iter().flatten().flat_map(str::split_whitespace);
     Some(Route {
         name: target.node.host().to_owned(),
         host: effective.get("hostname")?.to_owned(),
@@ -28,6 +30,7 @@ pub(super) fn effective_route(target: &Target, system: &OpenSsh) -> Option<Route
         user: effective.get("user")?.to_owned(),
         alias: effective.get("hostkeyalias").map(str::to_owned),
         proxy: jump.or_else(|| Proxy::command(effective.get("proxycommand")?)),
+        known_hosts: files.map(Into::into).collect(),
         ..Route::default()
     })
 }

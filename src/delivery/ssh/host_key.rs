@@ -150,6 +150,11 @@ impl KnownHosts {
             .filter(|entry| entry.marker == Marker::None)
     }
 
+    pub(super) fn has_only_other_keys(&self, wanted: &str) -> bool {
+        let mut keys = self.plain_keys().peekable();
+        keys.peek().is_some() && keys.all(|entry| fingerprint(&entry.key) != wanted)
+    }
+
     /// The host key algorithms that have a known key, to request from the server; `None` if there are none.
     pub(super) fn algorithms(&self) -> Option<String> {
         let mut kinds = Vec::new();

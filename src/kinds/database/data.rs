@@ -108,6 +108,16 @@ impl Provider {
         }
     }
 
+    /// The `port` of `admin`.
+    pub(crate) fn admin_port(&self) -> Option<u16> {
+        match self {
+            Self::Postgresql(kind) => kind.admin()?.port(),
+            Self::Mysql(kind) => kind.admin()?.port(),
+            Self::Redis(kind) => kind.admin()?.port(),
+            Self::Rabbitmq(_) | Self::Custom(_) => None,
+        }
+    }
+
     /// The script that prints the `bind_address` of a MySQL server with `admin`. Its input is the grant list.
     pub(crate) fn bind_address_script(&self, owner: Owner<'_>, to: &Connection) -> Option<String> {
         match self {
@@ -212,14 +222,17 @@ mod tests {
                 host: "localhost".into(),
                 port: 1,
             };
-            let script = provider
-                .data_script(owner, &Connection::new(server), &[])
-                .unwrap();
+            let connection = Connection::new(server);
+            let script = provider.data_script(owner, &connection, &[]).unwrap();
             let bytes = quote(&options.of(script).0).len();
             assert!(
                 bytes + RESERVED_BYTES < MAX_ARGUMENT_BYTES,
                 "{kind}: {bytes}"
             );
+            // A load is a file, so only its wrappers quote it.
+            let [load, _] = provider.kind().scripts(owner, &connection);
+            let bytes = options.of(load).0.len();
+            assert!(bytes < MAX_ARGUMENT_BYTES, "the load of {kind}: {bytes}");
         }
     }
 }

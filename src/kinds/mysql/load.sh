@@ -38,13 +38,14 @@ SELECT 'role', TO_USER, FROM_USER, FROM_HOST FROM mysql.role_edges WHERE TO_HOST
 		;;
 	esac
 	# Inside a routine or trigger, PROCESSLIST shows the definer's user and host. Only the performance schema has the
-	# login, which is otherwise null here.
+	# login, which is otherwise null here. A definer whose host is no pattern shows only if @definers lists it.
 	login=NULL threads=
 	[ "$(setting performance_schema)" != ON ] ||
 		login=PROCESSLIST_USER threads='LEFT JOIN performance_schema.threads ON PROCESSLIST_ID = ID'
 	sessions="(SELECT ID, CAST(DB AS BINARY) AS used,
-  COALESCE(CAST($login AS BINARY), IF(LEFT(HOST, 1) = '%', NULL, CAST(USER AS BINARY))) AS login
-  FROM information_schema.PROCESSLIST $threads WHERE COMMAND NOT IN ('Killed', 'Connect')) sessions"
+  COALESCE(CAST($login AS BINARY), IF(LOCATE('%', HOST) OR (COMMAND <> 'Sleep' AND LOCATE(':', HOST)
+    AND FIND_IN_SET(HEX(CONCAT(DB, ' ', USER, '@', SUBSTRING_INDEX(HOST, ':', 1))), @definers)), NULL, CAST(USER AS BINARY))) AS login,
+  CAST(USER AS BINARY) AS shown FROM information_schema.PROCESSLIST $threads WHERE COMMAND NOT IN ('Killed', 'Connect')) sessions"
 }
 
 # Sets $plan to the output of plan.awk, with up to $batch accounts in a statement.
@@ -59,7 +60,8 @@ SELECT DISTINCT IF(PRIVILEGE_TYPE = 'SHOW_ROUTINE', 'routines', 'global'), GRANT
 SELECT 'database', SCHEMA_NAME FROM information_schema.SCHEMATA;
 SELECT 'replica', SUBSTRING_INDEX(HOST, ':', 1) FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%';
 SELECT DISTINCT 'session', login FROM $sessions WHERE login IS NOT NULL;"
-	[ "$has_marks" = 0 ] || sql="$sql SELECT 'mark', type, name, mark, evict FROM _grid.marks;"
+	[ "$has_marks" = 0 ] || sql="$sql SELECT 'mark', type, name, mark, evict, stem, LEFT(SHA2(stem, 256), 10)
+  FROM (SELECT *, SUBSTRING_INDEX(name, '.', 2) AS stem FROM _grid.marks) marks;"
 	query "$@"
 	plan=$(printf '%s\n' "$settings" "$result" list "$rows" | LC_ALL=C awk -v mark="$mark" -v mode="$mode" -v batch_size="$batch" \
 		-v require_tls="$require_tls" -v replicas="$replicas" -v machine="$machine" -v leaving="$leaving" "$plan_awk") ||
@@ -73,9 +75,11 @@ apply() {
 	sql="$(printf '%s\n' "$statements" | awk -F '\t' '{ print $3 }')
 SELECT 'end', 1;"
 	try_query "$@" --force
-	found=$(printf '%s\n' "$statements" "$result" | awk -F '\t' -v count="$(printf '%s\n' "$statements" | wc -l)" '
+	found=$(printf '%s\n' "$statements" "$result" | awk -F '\t' -v step="$step" -v count="$(printf '%s\n' "$statements" | wc -l)" '
 		NR <= count + 0 { users[NR + 1] = $1; summary[NR + 1] = $2; next }
 		$1 == "end" { complete = 1 }
+		# A grant outlasts its table, column or routine, and then cannot be copied.
+		step == "inherit" && /^ERROR (1054|1146|1305) / { next }
 		match($0, /^ERROR [0-9]+ [^ ]+ at line [0-9]+/) {
 			split(substr($0, 1, RLENGTH), words, " ")
 			cause = substr($0, RLENGTH + 3)
@@ -89,16 +93,36 @@ SELECT 'end', 1;"
 }"
 }
 
+# Sets $definers to a statement that lists the definers in the databases of the accounts $cut.
+# shellcheck disable=SC2317 # called by evict
+list_definers() {
+	definers=''
+	[ "$cut" ] && [ "$(setting performance_schema)" != ON ] || return 0
+	sql="SELECT DISTINCT 'definer', HEX(CONCAT(used, ' ', definer)) FROM (
+  SELECT CAST(ROUTINE_SCHEMA AS BINARY) AS used, CAST(DEFINER AS BINARY) AS definer FROM information_schema.ROUTINES
+  UNION SELECT TRIGGER_SCHEMA, DEFINER FROM information_schema.TRIGGERS) objects WHERE EXISTS ($grantees AND User IN ($cut));"
+	query "$@"
+	definers="SET @definers = '$(tagged definer "$result" | tr '\n' ,)';"
+}
+
 # Ends the sessions of $evicted. A session with an unknown login in an evicted account's database gets 5 s to leave its
-# routine. After that, it is ended only if the database has no open writer that it could belong to.
+# routine. After that, it is ended if the database has no open writer that it could belong to, or if it could belong to
+# an account of $cut. After a rotation, the former account has no client left.
 # shellcheck disable=SC2317 # called by evict
 end_sessions() {
 	grantees="SELECT 1 FROM mysql.db WHERE used LIKE CAST(Db AS BINARY)"
-	attempt=0 unknown='' sql=''
+	# A reader enters a routine only through a view. An account shows as the definer only below another's routine.
+	may_be_cut="EXISTS ($grantees AND User IN (${cut:-NULL})
+  AND (Execute_priv = 'Y' OR used IN (SELECT CAST(TABLE_SCHEMA AS BINARY) FROM information_schema.VIEWS))
+  AND (User <> shown OR (used, CONCAT(shown, '@%')) IN (SELECT CAST(ROUTINE_SCHEMA AS BINARY), CAST(called.DEFINER AS BINARY)
+    FROM information_schema.ROUTINES called JOIN information_schema.ROUTINES caller USING (ROUTINE_SCHEMA)
+    WHERE caller.DEFINER <> called.DEFINER AND LOCATE(LOWER(called.ROUTINE_NAME), LOWER(caller.ROUTINE_DEFINITION)))))"
+	list_definers "$@"
+	attempt=0 unknown='' sql='' is_due=FALSE
 	while :; do
-		sql="$sql
-SELECT IF(login IS NOT NULL OR ($attempt = 25 AND NOT EXISTS ($grantees AND Insert_priv = 'Y' AND User NOT IN ($locked))),
-  'KILL', 'unknown'), ID, ';' FROM $sessions
+		[ "$attempt" != 25 ] || is_due="NOT EXISTS ($grantees AND Insert_priv = 'Y' AND User NOT IN ($locked)) OR $may_be_cut"
+		sql="$sql $definers
+SELECT IF(login IS NOT NULL OR $is_due, 'KILL', 'unknown'), ID, IF(login IS NULL, '; -- unknown', ';') FROM $sessions
 WHERE login IN ($evicted)
   OR (login IS NULL ${unknown:+AND ID IN ($unknown)} AND EXISTS ($grantees AND CAST(User AS BINARY) IN ($evicted)));"
 		query "$@"
@@ -106,6 +130,8 @@ WHERE login IN ($evicted)
 			# Error 1094 means that the session has already ended.
 			error=$(printf '%s\n' "$kills" | "$@" --force 2>&1 | awk '/^ERROR/ && $2 != 1094')
 			[ -z "$error" ] || fail "$error"
+			ended=$(printf '%s\n' "$kills" | awk '/unknown/ { printf "%s%s", n++ ? "," : "", $2 }')
+			[ -z "$ended" ] || echo "note ended session $ended on $server, which was inside a routine and may have belonged to $names"
 		fi
 		unknown=$(printf '%s\n' "$result" | awk '$1 == "unknown" { printf "%s%s", n++ ? "," : "", $2 }')
 		[ "$unknown" ] || return 0
@@ -186,6 +212,22 @@ apply_plan() {
 	[ -z "$evicted" ] || evict end_sessions "$@"
 }
 
+# Gives each new generation what the admin has given to its former ones. After a failure it stays usable, and a later
+# load retries.
+inherit() {
+	sql="SET @mark = '$mark', @require_tls = '$require_tls'; $inherit_sql"
+	rejected='' step=inherit
+	try_query "$@" || { add_failures "- the new accounts have not inherited from their former generations: $(errors | awk 'NR == 1')" && return; }
+	plan=$result
+	apply "$@"
+	add_failures "$(printf %s "$rejected" | sed 's/^failed [^ ]*/-/; s/$/; give it to the new account, or take it from the former one/')"
+	kept=$(printf %s "$rejected" | awk -v quote="'" '{ printf ", %s", quote $2 quote }')
+	sql=$(tagged heir "$plan" | awk -v quote="'" '{ printf ", %s", quote $1 quote }')
+	sql="DELETE FROM _grid.marks WHERE type = 'inherits' AND SUBSTRING_INDEX(mark, ' ', 1) = '$mark'
+  AND SUBSTRING_INDEX(mark, ' ', -1) IN (''$sql) AND SUBSTRING_INDEX(mark, ' ', -1) NOT IN (''$kept);"
+	query "$@"
+}
+
 # Dumps contain the definers, and only a privileged account can read or restore the objects of another.
 report_definers() {
 	sql=$(tagged definers "$first_plan")
@@ -199,7 +241,8 @@ read_settings "$@"
 	fail "the server on the default socket has port $(setting port), not $port; set \`client\` in \`provides\` to select a server"
 has_marks=$(setting marks) batch=250 server='the server' retry='' logged=$start
 make_plan "$@"
-first_plan=$plan peer='' leave=''
+first_plan=$plan peer='' leave='' cut=''
+case $plan in *"cut "*) cut=$(tagged cut "$plan") ;; esac
 case $plan in *leave* | *peer*) leave=$(tagged leave "$plan") peer=$(tagged peer "$plan") ;; esac
 [ -z "$peer" ] || close_only_here "$@"
 if [ "$mode" = check ]; then
@@ -209,7 +252,7 @@ fi
 collect "$plan"
 [ "$mode" = load ] || finish
 # Only statements end with a semicolon.
-printf '%s\n' "$plan" | grep ';$' >/dev/null || finish
+printf '%s\n' "$plan" | grep -e ';$' -e '^heirs$' >/dev/null || finish
 
 prepare_session "$@"
 apply_plan "$@"
@@ -220,6 +263,7 @@ if [ "$rejected" ]; then
 	apply_plan "$@"
 	collect "$rejected"
 fi
+case $plan in *heirs*) inherit "$@" ;; esac
 closed=$(tagged closed "$first_plan") reduced=$(tagged reduced "$first_plan")
 evicted=$closed${closed:+${reduced:+, }}$reduced
 if [ "$evicted" ]; then

@@ -4,6 +4,8 @@
 #   close, mark, open   USERS, SUMMARY and a statement of that step, separated by tabs
 #   differs             the summary of the first statement
 #   closed, reduced     the accounts whose sessions must end
+#   cut                 the closed accounts that no rotation has replaced beforehand
+#   heirs               a new generation has yet to inherit, by the rows of type "inherits"
 #   failed, note        see prelude.sh
 #   definers            a query for a note on the objects of the closed accounts
 #   peer                if the provider leaves this machine: the server of another of its machines
@@ -61,14 +63,51 @@ function release(type, name) {
 		change("-", "", RELEASE, "DELETE FROM _grid.marks WHERE type = " literal(type) " AND name IN (", literal(name), ")")
 }
 
-# Open sessions keep their privileges. The flag stays set until load.sh has ended them.
-function evict(user, summary) {
+# The generations of a consumer share a family: the hash with which a long name ends.
+function family(user,    stem, end) {
+	stem = user
+	sub(/\.[0-9]+$/, "", stem)
+	end = substr(stem, length(stem) - 10)
+	if (length(user) == 32 && end ~ /^_[0-9a-f]+$/) return substr(end, 2)
+	return stem in stem_hash ? stem_hash[stem] : stem
+}
+
+function rank(user,    parts) { return parts[split(user, parts, ".")] + (locked[user] ? 0 : 2 ^ 32) }
+
+# Finds the open generation of each family, or else its last, and the families that keep an open one.
+function find_generations(    user, key) {
+	for (user in own_accounts) {
+		if (!(user in credential)) continue
+		key = family(user)
+		if (!(key in latest) || rank(user) > rank(latest[key])) latest[key] = user
+		if (user in hash && !locked[user]) continued[key] = 1
+	}
+}
+
+# A new generation inherits from the latest one, and from those that this one has yet to inherit from.
+function plan_inheritance(user,    former, name) {
+	if (!(family(user) in latest)) return
+	former = latest[family(user)]
+	if (user in credential && (!locked[user] || locked[former])) return
+	heir_of[former] = former
+	for (name in heir_of)
+		if (heir_of[name] == former && name != user) {
+			heir_of[name] = user
+			change("-", "", MARK, "REPLACE INTO _grid.marks (type, name, mark) VALUES",
+				"('inherits', " literal(name) ", " literal(mark " " user) ")")
+		}
+}
+
+# Open sessions keep their privileges. The flag stays set until load.sh has ended them. It is 2 for a cut.
+function evict(user, summary,    is_cut) {
 	if (user in evicted) return
 	evicted[user] = 1
 	if (user in hash) reduced = join(reduced, literal(user))
 	else closed = join(closed, literal(user))
+	is_cut = !(user in hash) && (evicting[user] == 2 || !(family(user) in continued))
+	if (is_cut) cut = join(cut, literal(user))
 	change(user, summary, user in hash ? FLAG : FLAG_CLOSED,
-		"UPDATE _grid.marks SET evict = 1 WHERE type = 'account' AND name IN (", literal(user), ")")
+		"UPDATE _grid.marks SET evict = " (is_cut ? 2 : 1) " WHERE type = 'account' AND name IN (", literal(user), ")")
 }
 
 function revoke(user, privileges) {
@@ -172,6 +211,7 @@ function plan_databases(    name) {
 function plan_account(user,    login) {
 	if (user in other_host) return reject(user, "account " user "@" other_host[user] " exists and was not created by " mark)
 	if (!claim("account", user, user in credential, user)) return
+	plan_inheritance(user)
 	# Only a new generation starts to require TLS, because the client of an older one may connect without.
 	if (require_tls && !(user in own_accounts)) write_mark("tls", user, "")
 	login = account(user) " IDENTIFIED WITH " plugin " AS " literal(hash[user])
@@ -286,16 +326,21 @@ $1 == "mark" && $2 == "server" {
 	if (split($4, row, " ") == 2 && row[1] == mark) servers[$3] = row[2]
 	next
 }
+$1 == "mark" && $2 == "inherits" {
+	if (split($4, row, " ") == 2 && row[1] == mark) heir_of[$3] = row[2]
+	next
+}
 $1 == "mark" {
 	owner[$2, $3] = $4
 	if ($4 != mark || $3 !~ NAME) next
 	if ($2 == "database") own_databases[$3] = 1
-	if ($2 == "account") { own_accounts[$3] = 1; evicting[$3] = $5 == 1 }
+	if ($2 == "account") { own_accounts[$3] = 1; evicting[$3] = $5 + 0; stem_hash[$6] = $7 }
 	next
 }
 { setting[$1] = $2 }
 
 END {
+	find_generations()
 	plan_server()
 	plan_closing()
 	plan_databases()
@@ -303,12 +348,17 @@ END {
 		if (!(user in rejected)) plan_account(user)
 	plan_privileges()
 	if (listed) warn()
+	for (user in heir_of)
+		if (heir_of[user] in hash) heir = heir_of[user]
+	if (heir != "") print "heirs"
+	if (heir != "" && pending == "") pending = "complete the inheritance of " heir
 	if (pending != "") print "differs " pending
 	if (peer != "" && closed != "") {
 		print "peer " peer
 		print "note the accounts are not closed on the server with server_id " peer ", on which this provider also runs"
 	}
 	if (closed != "") print "closed " closed
+	if (cut != "") print "cut " cut
 	if (reduced != "") print "reduced " reduced
 	for (phase = FLAG_CLOSED; phase <= RELEASE; phase++)
 		for (n = 1; n <= statements; n++)

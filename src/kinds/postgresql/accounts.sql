@@ -1,5 +1,6 @@
 -- Creates the roles and databases of the table "listed". Prints "failed USER MESSAGE" for each failure,
 -- "creating DATABASE" for each new database, and "TASK DATABASE WRITER READER EXTENSIONS" for each run of objects.sql.
+-- For inherit.sql, it prints "heir USER", and "inherit HEIRS CONNECTION" for each database.
 
 -- After a failure, its account or database is left alone.
 CREATE TEMP VIEW list AS
@@ -89,11 +90,19 @@ SELECT db, 'restrict database ' || db,
 FROM databases JOIN pg_database d ON datname = db
 WHERE pg_get_userbyid(datdba) = writer AND has_database_privilege('public', d.oid, 'CONNECT');
 
+-- A new generation inherits from the open one, or else from the last, and from those that this one has yet to inherit from.
+CREATE TEMP VIEW successions AS
+SELECT DISTINCT ON (new.login) new.login, old.login::text || formers AS new_formers
+FROM generations new JOIN customized USING (family) JOIN generations old USING (family) JOIN marked ON marked.oid = old.oid
+WHERE new.was_open IS NOT TRUE AND (old.was_open OR new.oid IS NULL)
+ORDER BY new.login, old.was_open DESC, old.number DESC;
+
 INSERT INTO changes (login, summary, statement)
 SELECT login, format('%s account %s', verb, login),
   format('%1$s ROLE %2$I LOGIN INHERIT PASSWORD %3$L %4$s; COMMENT ON ROLE %2$I IS %5$L',
-    verb, login, verifier, corrections, concat_ws(' ', :'mark', 'login', fingerprint, nullif(evicting, '')))
-FROM logins LEFT JOIN marked ON rolname = login LEFT JOIN verifiers USING (login),
+    verb, login, verifier, corrections,
+    concat_ws(' ', :'mark', 'login', array_to_string(fingerprint || coalesce(new_formers, formers), '<'), nullif(evicting, '')))
+FROM logins LEFT JOIN marked ON rolname = login LEFT JOIN verifiers USING (login) LEFT JOIN successions USING (login),
   LATERAL (SELECT CASE WHEN rolname IS NULL THEN 'create' ELSE 'alter' END AS verb, concat_ws(' ',
     CASE WHEN rolsuper THEN 'NOSUPERUSER' END,
     CASE WHEN rolcreaterole THEN 'NOCREATEROLE' END,
@@ -101,7 +110,7 @@ FROM logins LEFT JOIN marked ON rolname = login LEFT JOIN verifiers USING (login
     CASE WHEN rolreplication THEN 'NOREPLICATION' END,
     CASE WHEN rolbypassrls THEN 'NOBYPASSRLS' END,
     CASE WHEN rolvaliduntil < 'infinity' THEN $$VALID UNTIL 'infinity'$$ END) AS corrections) derived
-WHERE (rolcanlogin AND rolinherit AND detail = fingerprint AND stored = verifier AND corrections = '') IS NOT TRUE;
+WHERE (rolcanlogin AND rolinherit AND split_part(detail, '<', 1) = fingerprint AND stored = verifier AND corrections = '') IS NOT TRUE;
 CALL pg_temp.apply();
 
 INSERT INTO changes (db, summary, statement)
@@ -132,9 +141,17 @@ FULL JOIN (
 WHERE role IS DISTINCT FROM writer AND login IN (SELECT login FROM list);
 CALL pg_temp.apply();
 
-SELECT DISTINCT 'reassign', datname, owner.rolname, '-', '-'
+SELECT 'heir', rolname FROM marked WHERE rolcanlogin AND formers <> '{}';
+-- psql takes some plain names for connection strings.
+SELECT 'inherit', string_agg(DISTINCT pg_get_userbyid(heir), ','),
+  format($$dbname='%s'$$, regexp_replace(translate(datname, E'\n', ' '), $$['\\]$$, $$\\\&$$, 'g'))
+FROM heirs JOIN pg_shdepend ON refobjid = former AND deptype IN ('a', 'r') JOIN pg_database d ON d.oid = dbid GROUP BY datname;
+
+-- READER has the closed logins that keep their grants.
+SELECT 'reassign', datname, owner.rolname, coalesce((SELECT string_agg(login, ',') FROM retained), '-'), '-'
 FROM closed JOIN pg_shdepend ON refobjid = closed.oid JOIN pg_database d ON d.oid = dbid
-JOIN marked owner ON owner.purpose = 'write' AND owner.detail = datname;
+JOIN marked owner ON owner.purpose = 'write' AND owner.detail = datname LEFT JOIN retained ON login = closed.rolname
+WHERE login IS NULL OR deptype = 'o' GROUP BY datname, owner.rolname;
 
 SELECT 'grant', db, CASE WHEN has_writers AND (existing OR has_readers) THEN writer ELSE '-' END,
   CASE WHEN has_readers THEN reader ELSE '-' END, extensions

@@ -11,6 +11,35 @@ SELECT * FROM marked WHERE purpose = 'login' AND NOT EXISTS (SELECT FROM listed 
 
 CREATE TEMP TABLE closing AS SELECT rolname AS login FROM closed WHERE rolcanlogin;
 
+-- The generations of a consumer share a family: the hash with which a long name ends.
+CREATE TEMP TABLE generations AS
+SELECT login, marked.oid, rolcanlogin AS was_open, listed.login IS NOT NULL AS is_listed,
+  substring(login FROM '[0-9]+$')::numeric AS number,
+  coalesce(CASE WHEN length(login) = 63 THEN substring(login FROM '_([0-9a-f]{10})[.][0-9]+$') END,
+    left(encode(sha256(convert_to(regexp_replace(login, '[.][0-9]+$', ''), 'UTF8')), 'hex'), 10)) AS family
+FROM (SELECT DISTINCT login FROM listed) listed
+FULL JOIN (SELECT rolname AS login, * FROM marked WHERE purpose = 'login') marked USING (login);
+
+-- The families that have something for inherit.sql to copy.
+CREATE TEMP TABLE customized AS
+SELECT DISTINCT family FROM generations WHERE oid IN (
+  SELECT setrole FROM pg_db_role_setting, unnest(setconfig) setting WHERE setdatabase = 0 OR setting NOT LIKE 'role=%'
+  UNION ALL SELECT oid FROM pg_roles WHERE rolconnlimit <> -1
+  UNION ALL SELECT objoid FROM pg_shseclabel
+  UNION ALL SELECT refobjid FROM pg_shdepend WHERE deptype IN ('a', 'r'));
+
+INSERT INTO changes (login, summary, statement)
+SELECT rolname, 'complete the inheritance of ' || rolname,
+  format('COMMENT ON ROLE %I IS %L', rolname, concat_ws(' ', :'mark', 'login', split_part(detail, '<', 1), nullif(evicting, '')))
+FROM marked WHERE rolname = ANY (string_to_array(:'inherited', ' '));
+CALL pg_temp.apply();
+
+-- These keep their settings and grants until a later generation has them.
+CREATE TEMP VIEW retained AS
+SELECT login FROM generations WHERE family IN (
+  TABLE customized EXCEPT SELECT family FROM generations WHERE is_listed AND was_open)
+UNION SELECT unnest(formers)::name FROM marked JOIN listed ON login = rolname;
+
 CREATE TEMP TABLE stale AS
 SELECT memberships.* FROM memberships JOIN listed USING (login) JOIN marked ON rolname = login
 EXCEPT SELECT login, CASE access WHEN 'write' THEN writer ELSE reader END FROM listed;
@@ -76,7 +105,7 @@ FROM reduced JOIN marked ON rolname = login WHERE :'dropping' AND evicting <> ''
 
 INSERT INTO changes (login, summary, statement)
 SELECT rolname, 'drop account ' || rolname, format('DROP ROLE %I', rolname) FROM closed
-WHERE :'dropping' AND NOT EXISTS (SELECT FROM failures WHERE login = rolname)
+WHERE :'dropping' AND NOT EXISTS (SELECT FROM failures WHERE login = rolname) AND rolname NOT IN (TABLE retained)
   AND oid NOT IN (SELECT refobjid FROM pg_shdepend WHERE refclassid = 'pg_authid'::regclass);
 
 -- An account without its mark is not changed, but the operator must learn that it was not closed.

@@ -31,9 +31,33 @@ reconcile_accounts() {
 	tasks=$(printf '%s\n' "$settings_sql" "$session_sql" \
 		'CREATE TEMP TABLE listed (login name, db name, access text, origin text, writer name, reader name, verifier text, extensions text);' \
 		"COPY listed FROM STDIN (DELIMITER ' ');" ${rows:+"$rows"} '\.' "$close_sql" "$accounts_sql" "$warnings_sql" '\echo end' |
-		"$@" -v template="$template" -v pooler="$pooler" -v require_tls="$require_tls" -v replicas="$replicas" -v dropping="$dropping") || exit
+		"$@" -v template="$template" -v pooler="$pooler" -v require_tls="$require_tls" -v replicas="$replicas" -v dropping="$dropping" \
+			-v inherited="$inherited") || exit
 	case $tasks in *end) ;; *) fail "psql stopped before the last statement" ;; esac
 	case $tasks in *"creating "*) created=$created$(tagged creating "$tasks" | tr '\n' ' ') ;; esac
+}
+
+# Runs the task $1 of inherit.sql for the heirs $2 in the database $3.
+copy_to_heirs() {
+	task=$1 names=$2 database=$3
+	shift 3
+	output=$(printf '%s\n' 'SET default_transaction_read_only = off;' "$session_sql" "$inherit_sql" |
+		"$@" -d "$database" -v task="$task" 2>&1) && tagged uncopied "$output" && return
+	for name in $(echo "$names" | tr , ' '); do
+		printf '%s\n' "$name account $name has not inherited from its former generation: $(first_line "$output")"
+	done
+}
+# Sets $inherited to the heirs that lack nothing. The others stay usable, and a later load retries.
+inherit() {
+	heirs=$(tagged heir "$tasks" | tr '\n' ' ')
+	[ "$mode" = load ] || fail "the server differs from the grant list; pending change: complete the inheritance of ${heirs%% *}"
+	uncopied=$(
+		copy_to_heirs shared "$heirs" "${PGDATABASE:-postgres}" "$@"
+		tagged inherit "$tasks" | while read -r names database; do copy_to_heirs database "$names" "$database" "$@"; done
+	)
+	add_failures "$(printf '%s\n' "$uncopied" | sed 's/^[^ ][^ ]*/-/')"
+	inherited=$(printf '%s\n' "$uncopied" | heirs=$heirs awk '{ lacks[$1] }
+		END { for (i = split(ENVIRON["heirs"], names, " "); i; i--) if (!(names[i] in lacks)) printf "%s ", names[i] }')
 }
 
 # Sets $dropping if every replica has ended the sessions. Until then the closed roles stay and the reduced ones are
@@ -86,10 +110,16 @@ reconcile_objects() {
 rows=$(printf '%s\n' "$rows" | awk 'NF { print $0 (NF == 7 ? " -" : "") }')
 probe "$@"
 choose_template "$@"
-dropping=true created=""
+dropping=true created="" inherited=""
 [ "$mode" = check ] || [ -z "$replicas" ] || dropping=false
 reconcile_accounts "$@"
 collect "$tasks"
+case $tasks in *"heir "*) [ -z "$(tagged heir "$tasks")" ] || inherit "$@" ;; esac
+if [ "$inherited" ]; then
+	reconcile_accounts "$@"
+	add_failures "$(tagged failed "$tasks")"
+	inherited=""
+fi
 evicted='' again=''
 if [ "$dropping" = false ] && evicted=$(tagged evicted "$tasks") && [ "$evicted" ]; then
 	evict_from_replicas "$@"

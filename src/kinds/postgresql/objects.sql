@@ -4,10 +4,14 @@ SELECT :'task' = 'reassign' AS reassigning \gset
 \if :reassigning
 
 -- A login owns the objects that it created after SET ROLE NONE. After REASSIGN, DROP OWNED removes only privileges.
+-- In this task, "reader" lists the logins that keep theirs.
 INSERT INTO changes (summary, statement)
-SELECT 'reassign the objects of ' || rolname, format('REASSIGN OWNED BY %1$I TO %2$I; DROP OWNED BY %1$I', rolname, :'writer')
-FROM marked WHERE purpose = 'login' AND NOT rolcanlogin AND oid IN (
-  SELECT refobjid FROM pg_shdepend JOIN pg_database d ON d.oid = dbid WHERE datname = current_database());
+SELECT 'reassign the objects of ' || rolname, format('REASSIGN OWNED BY %I TO %I', rolname, :'writer')
+  || CASE WHEN is_retained THEN '' ELSE format('; DROP OWNED BY %I', rolname) END
+FROM marked, LATERAL (SELECT rolname = ANY (string_to_array(:'reader', ',')) AS is_retained) derived
+WHERE purpose = 'login' AND NOT rolcanlogin AND oid IN (
+  SELECT refobjid FROM pg_shdepend JOIN pg_database d ON d.oid = dbid
+  WHERE datname = current_database() AND (deptype = 'o' OR NOT is_retained));
 
 \else
 

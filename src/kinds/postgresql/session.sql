@@ -13,11 +13,17 @@ FROM pg_roles WHERE rolname = current_user \gset
 
 -- The comment is "MARK login FINGERPRINT", "MARK write DATABASE" or "MARK read DATABASE". A login has a fourth
 -- field until the replicas have ended its sessions after a reduction: the databases, or "*" for all.
+-- Until a login has inherited from its former generations, its fingerprint is followed by "<LOGIN" for each of them.
 CREATE TEMP VIEW marked AS
 SELECT r.*, split_part(description, ' ', 2) AS purpose, split_part(description, ' ', 3) AS detail,
-  split_part(description, ' ', 4) AS evicting
+  split_part(description, ' ', 4) AS evicting, (string_to_array(split_part(description, ' ', 3), '<'))[2:] AS formers
 FROM pg_roles r JOIN pg_shdescription ON objoid = r.oid AND classoid = 'pg_authid'::regclass
 WHERE split_part(description, ' ', 1) = :'mark';
+
+CREATE TEMP VIEW heirs AS
+SELECT marked.oid::regrole AS heir, f.oid::regrole AS former, position
+FROM marked, unnest(formers) WITH ORDINALITY names (name, position) JOIN pg_roles f ON f.rolname = name
+WHERE marked.rolcanlogin;
 
 -- A change or failure concerns one login, all logins of one database, or neither.
 CREATE TEMP TABLE changes (position serial, login name, db name, summary text, statement text);

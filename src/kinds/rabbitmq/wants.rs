@@ -75,6 +75,15 @@ impl RabbitmqWants {
             .map_or(consumer.as_str(), Vhost::as_str)
     }
 
+    pub(crate) fn has_default_vhost(&self) -> bool {
+        self.0.vhost.is_none()
+    }
+
+    /// Selects the default vhost of a former name, or else of the consumer. Every service name is a valid vhost name.
+    pub(crate) fn use_vhost_of(&mut self, former: Option<&ServiceName>) {
+        Arc::make_mut(&mut self.0).vhost = former.and_then(|name| Vhost::new(name.as_str()).ok());
+    }
+
     /// The queues and exchanges that the consumer may declare and delete.
     pub fn configure(&self) -> &Permission {
         &self.0.configure

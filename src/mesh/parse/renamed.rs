@@ -1,4 +1,4 @@
-//! Validates `renamed_from`, and keeps a renamed consumer on the database of its first name.
+//! Validates `renamed_from`, and keeps a renamed consumer on the database, vhost and key prefix of its first name.
 
 use std::collections::BTreeMap;
 
@@ -17,6 +17,11 @@ pub(crate) fn inherit_databases(drafts: &mut Drafts<'_>) {
                 service.default_databases.insert(provider.clone());
                 if let Some(first) = service.renamed_from.first() {
                     wants.use_database_of(first);
+                }
+            } else if consumption.wants.has_default_namespace() {
+                service.default_databases.insert(provider.clone());
+                if let Some(first) = service.renamed_from.first() {
+                    consumption.wants.use_namespace_of(first, &service.name);
                 }
             }
         }

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::compose::World;
+use crate::compose::replacements::wants_of;
 use crate::compose::rules::grants::wanted;
 use crate::kinds;
 use crate::mesh::Mesh;
@@ -64,14 +66,18 @@ pub(crate) fn username(
 
 /// The consumer's binding, including secrets. `None` if the provider is undeclared or unassigned, or rendering fails.
 pub(crate) fn binding(
-    mesh: &Mesh,
+    world: &World<'_>,
     id: &ProvisionId,
     provision: &Provision,
     credential: &Credential,
 ) -> Option<BTreeMap<String, String>> {
+    let mesh = world.mesh;
     let provides = mesh.services.get(&id.provider)?.provides.as_ref()?;
     let endpoint = mesh.endpoint(&id.provider)?;
-    let wants = wants(mesh, id, provision, &provides.provider);
+    let mut wants = wants(mesh, id, provision, &provides.provider);
+    if let Some(consumer) = mesh.services.get(&id.consumer) {
+        wants = wants_of(world, consumer, &id.provider, &wants);
+    }
     let account = account(mesh, id, credential, &wants);
     let kind = provides.provider.kind();
     let binding = kind

@@ -52,7 +52,12 @@ pub fn blockers(
     let wanted = world.mesh.services.get(consumer).and_then(|consumer| {
         let consumption = consumer.consumes.get(provider)?;
         let provision = world.provisions.get(provider, &consumer.name)?;
-        Some(declared(consumer, consumption, provision))
+        Some(declared(
+            world,
+            consumer,
+            (provider, consumption),
+            provision,
+        ))
     });
     service
         .nodes

@@ -298,6 +298,18 @@ expect "$before" postgresql_start
 grid 0 rollback db --end
 seen "an invalid setting in another file failed only the probe; an admin without the privilege passed its check"
 
+for remedy in 'rollback db' 'push --behind'; do
+  tune "shared_preload_libraries = 'pg_stat_statments'" "# before $remedy"
+  grid 0 push box
+  at box systemctl restart postgresql
+  tune 'work_mem = 13MB'
+  # shellcheck disable=SC2086
+  grid 0 $remedy
+  says "the load of db found no server"
+  expect "" sql postgres "SHOW shared_preload_libraries"
+done
+seen "a rollback and a correction each started the server that a delivered setting had stopped"
+
 declare_indirect() { # INCLUDED COPIED NEIGHBOUR
   declare_tuned <<END
 [services.db]

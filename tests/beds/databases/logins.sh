@@ -11,7 +11,8 @@
 # shellcheck disable=SC2016
 . "$(dirname "$0")/../support/bed.sh"
 # grid forwards logins only through a server whose key is in /etc/ssh.
-SSHD_WRAPPER=(unshare --mount sh -c 'mount --bind "$0" /etc/ssh && exec "$@"' "$B/sshd")
+SSHD_WRAPPER=(unshare --mount sh -c 'mount --bind "$0/sshd" /etc/ssh && mount --bind "$0/hosts" /etc/hosts && exec "$@"' "$B")
+cp /etc/hosts "$B/hosts"
 # shellcheck source=tests/beds/support/database/common.sh
 . "$BEDS/support/database/common.sh"
 
@@ -182,6 +183,26 @@ forwarding() {
   says "cannot connect to db"
   configure_sshd ''
   seen "the SSH server forwarded a login, and the script took over where it might not, or had another network"
+}
+# The name also has an IPv6 address, which clients prefer, and whose server lacks the account.
+address_families() {
+  grep -q '^0\{31\}1 ' /proc/net/if_inet6 || return 0
+  echo '127.0.0.1 keys' >>"$B/hosts"
+  cp "$MESH/mesh.toml" "$B/mesh.toml"
+  printf '%s\n' '[services.named]' 'node = "atlas"' '[services.guest]' 'node = "borealis"' 'consumes = ["named"]' |
+    sed "2a provides = { kind = 'redis', host = 'keys', port = $PORT, shared = true$SETTINGS }" >>"$MESH/mesh.toml"
+  configure_sshd 'AddressFamily inet'
+  grid 0 push --behind
+  says "logged in to named as guest"
+  redis_start "$B/other" "$PORT" --bind ::1
+  echo '::1 keys' >>"$B/hosts"
+  probe 6
+  says "cannot log in to named"
+  server_stop "$B/other"
+  cp "$B/mesh.toml" "$MESH/mesh.toml"
+  grid 0 push --behind
+  configure_sshd ''
+  seen "a login by name went where the application's goes, whatever the SSH server's address family"
 }
 
 ca_files() {
@@ -384,5 +405,5 @@ fi
 certificates_of_server
 case $KIND in
 postgresql) for scenario in inspections recreated_cluster; do "$scenario"; done ;;
-redis) for scenario in forwarding exemptions outages undone_edit other_machines; do "$scenario"; done ;;
+redis) for scenario in forwarding address_families exemptions outages undone_edit other_machines; do "$scenario"; done ;;
 esac

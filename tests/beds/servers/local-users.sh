@@ -204,6 +204,23 @@ deployed_server() {
   expect queued as_app new old GET old:app:job
   is_refused new NOAUTH 'redis-cli -e FLUSHALL'
   seen "its keys moved to a machine with another password"
+
+  local former
+  former=$(at new cat /var/lib/grid/old/current/services/app/bindings/cache/uri)
+  edit 's/"redis", /&port = 16400, /'
+  grid 4 push --behind
+  GRID_STOP_AT=copying GRID_STOP_FILE=$B/stopped "$GRID" --mesh "$MESH" move cache >"$OUT" 2>&1 </dev/null &
+  within 60 test -e "$B/stopped"
+  is_refused new 'WRONGPASS|NOAUTH' "redis-cli -e -u $former GET old:app:job"
+  kill -KILL $!
+  wait $! 2>/dev/null || :
+  grid 4 push --behind
+  expect queued as_app new old GET old:app:job
+  follow_advice 0 move
+  expect 16400 at new cat /var/lib/grid/old/current/services/app/bindings/cache/port
+  expect queued as_app new old GET old:app:job
+  is_refused new 'WRONGPASS|NOAUTH' "redis-cli -e -u $former GET old:app:job"
+  seen "they moved to another port, after a killed move had been undone"
 }
 
 machines box old

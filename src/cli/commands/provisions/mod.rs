@@ -140,7 +140,8 @@ fn is_grant_pending(provision: &ProvisionView) -> bool {
 }
 
 fn view(mesh: &Mesh, state: &State, show_secrets: bool, today: Date) -> ProvisionsView {
-    let kept = still_granted(&state.world(mesh), today);
+    let world = state.world(mesh);
+    let kept = still_granted(&world, today);
     let index = AccountIndex::of(&state.fleet);
     let provisions = state
         .provisions
@@ -173,7 +174,7 @@ fn view(mesh: &Mesh, state: &State, show_secrets: bool, today: Date) -> Provisio
                 secret: (show_secrets && credential.generation == newest)
                     .then(|| credential.secret.expose().to_owned()),
                 binding: (show_secrets && credential.generation == newest)
-                    .then(|| binding(mesh, &id, provision, credential))
+                    .then(|| binding(&world, &id, provision, credential))
                     .flatten(),
             });
             let declared = mesh.consumption(&id.provider, &id.consumer).is_some();

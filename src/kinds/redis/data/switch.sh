@@ -3,6 +3,7 @@
 #
 # The switch only renames, and can be repeated from any point. $record describes the server while that is stopped.
 record=$root/setup/.$service.transfer
+shut_accounts=$record.shut-$port
 new_marker=new$(echo "$tag" | tr -d -)
 
 read_record() { [ -f "$record" ] && read -r unit uid gid log_directory directory <"$record" && cd /; }
@@ -33,11 +34,25 @@ print_write_count() {
 		$1 in writes { sum += $3 }
 		END { printf "%s %.0f\n", run, sum }'
 }
-# Follows the load of an empty grant list.
+# Turns the accounts in $shut_accounts "on" or "off", also for the next start.
+switch_accounts() {
+	while read -r user; do
+		printf '%s\n' "$users" | cut -d' ' -f2 | grep -Fqx "$user" || continue
+		ask ACL SETUSER "$user" "$1" >/dev/null
+		[ "$1" = on ] || ask CLIENT KILL USER "$user" >/dev/null
+	done <"$shut_accounts"
+	redis ACL SAVE >/dev/null 2>&1 || ask CONFIG REWRITE >/dev/null
+}
+# Follows the load of an empty grant list, which does not reach the server on a former `port`. The current list may
+# lack that server's accounts, so they stay for an undo.
 on_shut() {
-	connect && find_owner
-	! printf '%s\n' "$users" | grep -F "(~$mark " | grep -q '^user [^ ]* on ' || fail "its accounts are still open"
-	mkdir -p "${record%/*}" && print_write_count >"$record.writes"
+	connect && find_owner && mkdir -p "${record%/*}" || exit
+	open=$(printf '%s\n' "$users" | grep -F "(~$mark " | awk '$3 == "on" { print $2 }')
+	if [ "$open" ]; then
+		printf '%s\n' "$open" >>"$shut_accounts" && sync -f "$shut_accounts" || exit
+		switch_accounts off
+	fi
+	print_write_count >"$record.writes"
 }
 
 # The other keys may expire between two summaries.
@@ -95,6 +110,7 @@ on_finish() {
 	connect && read_marker
 	[ "$marker" = "$new_marker" ] || [ "$marker" = "$number" ] || fail "the server has not loaded the new copy"
 	write_marker "$number"
+	rm -f "$shut_accounts"
 	[ -f "$record" ] || return 0
 	[ ! -f "$directory/grid-new/replaces-nothing" ] || as_server rm -rf "$kept"
 	[ ! -d "$kept" ] || note "the replaced keys are kept in $kept"
@@ -104,8 +120,12 @@ clean_up() {
 	! read_record || as_server rm -rf "$directory/grid-new" || return
 	rm -f "$record" "$record.writes"
 }
-on_undo() { clean_up; }
-on_retire() { clean_up && note "the old keys stay in this server"; }
+on_undo() {
+	[ ! -f "$shut_accounts" ] || { connect && find_owner && switch_accounts on && rm "$shut_accounts"; } || exit
+	clean_up
+}
+# $record belongs to the target, which may be on this machine too.
+on_retire() { rm -f "$record.writes" "$shut_accounts" && note "the old keys stay in this server"; }
 
 on_replaced() {
 	connect && directory=$(setting dir) || exit

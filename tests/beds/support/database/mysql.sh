@@ -40,13 +40,31 @@ legacy() { admin "USE Old_data; $1"; }
 before_rotation() {
   client shop 'CREATE TABLE t_doubled (n int); CREATE VIEW t_view AS SELECT n FROM t_doubled;
     CREATE TRIGGER doubling BEFORE INSERT ON t_doubled FOR EACH ROW SET NEW.n = NEW.n * 2'
+  admin "ALTER USER 'bed.shop.1' WITH MAX_USER_CONNECTIONS 40"
 }
 after_rotation() {
   client shop 'INSERT INTO t_doubled VALUES (21)'
   returns 42 get reports view
   client shop 'CREATE OR REPLACE VIEW t_view AS SELECT 1 AS n; DROP TRIGGER doubling'
+  has_settings
 }
+has_settings() { returns 40 client shop 'SELECT @@max_user_connections'; }
+# The reader gets one column of another database. The grant on the second table outlasts it.
+grant_elsewhere() {
+  admin "CREATE DATABASE elsewhere; USE elsewhere; CREATE TABLE t SELECT 5 AS n, 0 AS secret; CREATE TABLE gone (n int);
+    GRANT SELECT (n) ON t TO '$1'; GRANT SELECT ON gone TO '$1'; DROP TABLE gone"
+}
+read_elsewhere() { client "$1" "SELECT $2 FROM elsewhere.t"; }
+# The operator may not pass this privilege on.
+block_copy() {
+  admin "REVOKE TRIGGER ON *.* FROM operator; GRANT TRIGGER ON shop.* TO operator; GRANT TRIGGER ON elsewhere.t TO '$1'"
+  SETTINGS=${SETTINGS:-$login}
+}
+unblock_copy() { admin "GRANT TRIGGER ON elsewhere.t TO '$1'; GRANT TRIGGER ON *.* TO operator"; }
 kind_steps() {
+  # The account has been revoked and issued again.
+  has_settings
+  inheritance
   adopt_database
   refused "$DENIED" client heir 'CREATE TABLE OldXdata.t (n int)'
   seen "an underscore in a database name is not a wildcard"
@@ -69,8 +87,20 @@ sessions_in_routines() {
   within 10 napping 1
   idle
   kill -0 "$caller" || fail "a session was ended for running a closed account's routine"
-  unset 'CONSUMERS[caller]'
+  seen "a session inside a routine outlasted the definer's account"
+
+  CONSUMERS['second']='database = "jobs"'
+  push
+  grid 0 rotate db/second
+  push
+  kill -0 "$caller" || fail "a rotation ended the session of another account"
+  admin 'CREATE PROCEDURE jobs.slumber() DO SLEEP(900)'
+  { client caller 'CALL slumber()' || :; } >/dev/null 2>&1 &
+  within 20 napping 2
+  grid 0 rotate db/caller --cut
   push
   within 10 napping 0
-  seen "a session inside a routine ends with its own account, not with the definer's"
+  unset 'CONSUMERS[caller]' 'CONSUMERS[second]'
+  push
+  seen "beside a second writer, sessions inside routines outlasted its rotation, and ended with their own account's cut"
 }

@@ -35,13 +35,32 @@ before_rotation() {
   client shop 'CREATE SCHEMA extra; CREATE TABLE extra."odd ""name" (id serial)'
   returns 0 client reports 'SELECT count(*) FROM extra."odd ""name"'
   client shop 'SET ROLE NONE; CREATE TABLE t_personal AS SELECT 4 AS n'
+  admin "${MANAGED:+SET ROLE operator;}"'ALTER ROLE "bed.shop.1" SET search_path = public, "No, such", extra;
+    ALTER ROLE "bed.shop.1" IN DATABASE shop SET work_mem = 5000; ALTER ROLE "bed.shop.1" CONNECTION LIMIT 40'
 }
 after_rotation() {
   client shop 'ALTER TABLE t_first ADD note text; ALTER TABLE t_personal ADD note text'
   returns 4 get reports personal
   returns '' admin "SELECT rolname FROM pg_roles WHERE rolname = 'bed.shop.1'"
+  has_settings
 }
+has_settings() {
+  returns '0|public, "No, such", extra|5000kB|40' client shop "SELECT count(*), current_setting('search_path'), current_setting('work_mem'),
+    (SELECT rolconnlimit FROM pg_roles WHERE rolname = session_user) FROM \"odd \"\"name\""
+}
+# The reader gets one column and some rows of another database.
+grant_elsewhere() {
+  admin "${MANAGED:+SET ROLE operator;} CREATE DATABASE elsewhere"
+  admin "${MANAGED:+SET ROLE operator;} CREATE TABLE t (n int, secret int); INSERT INTO t VALUES (5, 0), (6, 0);
+    ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY few ON t TO \"$1\" USING (n = 5); GRANT SELECT (n) ON t TO \"$1\"" -d elsewhere
+}
+read_elsewhere() { connect "$1" "$(entry "$1" uri | sed "s,$PORT/shop,$PORT/elsewhere,")" "SELECT $2 FROM t"; }
+block_copy() { admin 'ALTER DATABASE elsewhere ALLOW_CONNECTIONS false'; }
+unblock_copy() { admin 'ALTER DATABASE elsewhere ALLOW_CONNECTIONS true'; }
 kind_steps() {
+  # The account has been revoked and issued again.
+  has_settings
+  inheritance
   adopt_database
   admin 'ALTER DATABASE "Old_data" SET default_transaction_read_only = on'
   if [ "$MANAGED" ]; then

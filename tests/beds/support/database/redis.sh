@@ -42,6 +42,36 @@ half_loaded() { [[ $(redis_admin "$SERVER" ACL LIST) = *bed.late.1* ]] && ! grep
 
 before_rotation() { returns 1 client shop EVAL 'return redis.call("INCR", KEYS[1])' 1 bed:shop:counter; }
 after_rotation() { returns 2 client shop INCR bed:shop:counter; }
+declare_queue() { # NAME KEYS
+  TABLES="[services.$1]
+node = 'borealis'
+consumes.db.client = 'rq'
+apply = ['cp', '-rT', 'bindings/db', '$B/bound/queue']
+${2-}"
+}
+has_keys() {
+  returns "$1" get queue own
+  returns 4 client queue GET rq:job
+}
+renames() {
+  local TABLES
+  declare_queue one && push
+  put queue own 1
+  client queue SET rq:job 4 >/dev/null
+  declare_queue two 'renamed_from = "one"' && push
+  returns bed.two.1 entry queue username
+  has_keys 1
+  declare_queue two && push
+  has_keys 1
+  declare_queue three && push
+  put queue own 3
+  declare_queue three 'renamed_from = "two"' && push
+  has_keys 3
+  declare_queue four 'renamed_from = ["two", "three"]' && push
+  has_keys 3
+  idle
+  seen "a renamed consumer kept its prefix and its framework's keys, and one that already ran kept its own"
+}
 kind_steps() {
   refused "$DENIED" client shop SCAN 0
   refused "$DENIED" client shop PUBLISH elsewhere text
@@ -50,6 +80,7 @@ kind_steps() {
   push
   returns 1 read_shop browser
   client browser SCAN 0 >/dev/null
+  renames
 
   local file=$SERVER/redis.conf
   [ -z "$MANAGED" ] || file=$SERVER/users.acl

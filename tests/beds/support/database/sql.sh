@@ -8,6 +8,30 @@ get() { client "$1" "SELECT n FROM t_$2"; }
 administer() { client "$1" 'CREATE USER intruder'; }
 delete_account() { admin "DROP USER $QUOTE$1$QUOTE"; }
 
+inheritance() {
+  local SETTINGS=$SETTINGS
+  grant_elsewhere bed.reports.1
+  block_copy bed.reports.1
+  cp -r "$B/bound/reports" "$B/bound/former"
+  grid 0 rotate db/reports
+  push 4
+  matches 'bed.reports.2 has not inherited|failed to copy .* to bed.reports.2'
+  returns bed.reports.2 entry reports username
+  refused "$LOGIN_FAILED" get former first
+  cp -rT "$B/bound/reports" "$B/bound/former"
+  grid 0 rotate db/reports --cut
+  push 4
+  refused "$LOGIN_FAILED" get former first
+  returns 1 get reports first
+  unblock_copy bed.reports.3
+  push
+  returns 5 read_elsewhere reports n
+  refused "$DENIED" read_elsewhere reports secret
+  refused "$DENIED" read_elsewhere worker n
+  idle
+  seen "a failed copy of grants stopped neither a rotation nor a cut, and the next push completed it"
+}
+
 adopt_database() {
   CONSUMERS['heir']='database = "Old_data", existing = true'
   push 4
