@@ -41,6 +41,8 @@ write_hba() {
 }
 
 open_server() {
+	# A file that this release corrects may have stopped the server.
+	sql '' 2>/dev/null || systemctl start postgresql 2>/dev/null
 	wait_for_server
 	lines=$(rules) || exit
 	read_hba "$lines"

@@ -206,22 +206,28 @@ pub(super) fn warnings(
     sources: &Arc<dyn Sources>,
     unfetched: Option<&Unfetched<'_>>,
 ) -> Vec<Finding> {
-    // They concern the changes of the checkout.
+    let (mesh, fleet) = (&loaded.mesh, &state.fleet);
+    let shared_accounts = reused::find(mesh, state);
+    let shared_accounts = shared_accounts.iter().map(ReusedAccount::finding);
+    // The other warnings concern the changes of the checkout.
     let Some(unfetched) = unfetched else {
-        return Vec::new();
+        return if request.deploy.recovers {
+            shared_accounts.collect()
+        } else {
+            Vec::new()
+        };
     };
     let mut warnings = Vec::new();
     let mut add = |kind: FindingKind, texts: Vec<String>| {
         warnings.extend(texts.iter().map(|text| kind.warning(text)));
     };
-    let (mesh, fleet) = (&loaded.mesh, &state.fleet);
     add(FindingKind::Declaration, unfetched.warnings());
     add(
         FindingKind::Declaration,
         push_warnings(directory, loaded, sources),
     );
     add(FindingKind::Access, open_brokers(mesh, fleet));
-    warnings.extend(reused::find(mesh, state).iter().map(ReusedAccount::finding));
+    warnings.extend(shared_accounts);
     warnings.extend(servers_left_open(loaded, fleet));
     warnings.extend(keys_left(loaded, fleet));
     let records = state.deployments.data.services.values();
