@@ -205,6 +205,10 @@ fn goes_to_awaited_machine(
         let chosen = context.choose(folder, loaded.declared(), &arguments.node);
         return Ok(chosen.is_ok_and(|nodes| nodes.contains(awaited)));
     }
+    // A move leaves the databases behind that no consumer uses.
+    if !service.nodes.contains(&live.node) {
+        return Ok(true);
+    }
     let (recipients, gate) = (&writing.sealed_for, context.gate()?);
     let access = access(context, (folder, loaded), recipients, &writing.state, gate);
     if !matches!(access.control(service).is_bare(live), Ok(false)) {

@@ -298,16 +298,21 @@ expect "$before" postgresql_start
 grid 0 rollback db --end
 seen "an invalid setting in another file failed only the probe; an admin without the privilege passed its check"
 
-for remedy in 'rollback db' 'push --behind'; do
-  tune "shared_preload_libraries = 'pg_stat_statments'" "# before $remedy"
+stop_by_setting() {
+  tune "shared_preload_libraries = 'pg_stat_statments'" "# $1"
   grid 0 push box
   at box systemctl restart postgresql
   tune 'work_mem = 13MB'
-  # shellcheck disable=SC2086
-  grid 0 $remedy
-  says "the load of db found no server"
-  expect "" sql postgres "SHOW shared_preload_libraries"
-done
+}
+stop_by_setting first
+grid 0 rollback db
+expect "" sql postgres "SHOW shared_preload_libraries"
+grid 0 rollback db --end
+stop_by_setting second
+grid 0 rotate db/till
+grid 0 push --behind
+says "the load of db found no server"
+expect 13MB sql postgres "SHOW work_mem"
 seen "a rollback and a correction each started the server that a delivered setting had stopped"
 
 declare_indirect() { # INCLUDED COPIED NEIGHBOUR

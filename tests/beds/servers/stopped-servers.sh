@@ -31,7 +31,8 @@ END
   echo '# corrected' >"$MESH/settings"
   grid 0 rotate server/app
   grid 0 push --behind
-  says "the load of server found no server"
+  # systemd keeps restarting RabbitMQ, so its load finds the corrected server.
+  [ "$1" = rabbitmq ] || says "the load of server found no server"
   says "logged in to server as app"
   grid 0 status --probe --exit-code
   seen "$3 runs again, with a new account"

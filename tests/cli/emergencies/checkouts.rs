@@ -198,3 +198,19 @@ fn a_recovery_leaves_out_a_forgotten_machine_that_is_still_declared() {
     assert_eq!(team.machines_of("side"), ["c"]);
     team.push().exits(0);
 }
+
+#[test]
+fn a_restore_asks_for_the_machine_while_a_push_awaits_the_data_elsewhere() {
+    require!("git");
+    let team = deployed();
+    team.grid(FULL, "backup app BENCH/app.age").exits(0);
+    team.edit("nodes = [\"a\"]", "nodes = ['b']");
+    team.push().exits(4);
+    let restore = "restore app BENCH/app.age --yes";
+    let question = team.grid(FULL, restore).exits(2);
+    question.prints("pass `--node a` or `--node b`");
+    team.grid(FULL, &format!("{restore} --node b")).exits(0);
+    team.push().exits(0);
+    assert_eq!(team.machines_of("app"), ["b"]);
+    assert_eq!(team.read("b", "app/uploads/photo"), "uploaded");
+}
