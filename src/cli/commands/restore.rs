@@ -205,7 +205,7 @@ fn goes_to_awaited_machine(
         let chosen = context.choose(folder, loaded.declared(), &arguments.node);
         return Ok(chosen.is_ok_and(|nodes| nodes.contains(awaited)));
     }
-    // A move leaves the databases behind that no consumer uses.
+    // A recorded copy on a machine that the service has left is no alternative.
     if !service.nodes.contains(&live.node) {
         return Ok(true);
     }

@@ -31,7 +31,7 @@ END
   echo '# corrected' >"$MESH/settings"
   grid 0 rotate server/app
   grid 0 push --behind
-  # systemd keeps restarting RabbitMQ, so its load finds the corrected server.
+  # RabbitMQ returns in time for its first load.
   [ "$1" = rabbitmq ] || says "the load of server found no server"
   says "logged in to server as app"
   grid 0 status --probe --exit-code
