@@ -9,6 +9,7 @@ CORE_BEDS=(django three-sites sites-gossip built-store-cross-node)
 REST_MODULES=(
   cli::backups::{buckets,interruptions,layouts,listings,retention,slow_buckets,snapshots,versions}::
   cli::errors::
+  cli::managed_servers::
   cli::runtime::failures::
   delivery::{receive,receive_crash,manifests_crash}::
   push::{controller_faults,data_simulation}::

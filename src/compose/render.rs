@@ -24,7 +24,7 @@ mod declared;
 mod domains;
 mod grant_lists;
 mod kept;
-mod private_directories;
+pub(crate) mod private_directories;
 mod serving;
 mod site;
 mod versioned;
@@ -311,9 +311,10 @@ impl Composer {
                     .cloned()
                     .collect();
             }
-            release.private = self.private_services(world, declared, &release);
+            release.default_ports = super::firewall::default_ports(world, declared, &release);
             release.rolled_back = self.rolled_back(world, node);
             release.versions = self.rendered_versions(world, node, outline);
+            release.directories = private_directories::of_release(world, &release);
             let frozen = release
                 .services
                 .keys()

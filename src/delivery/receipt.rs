@@ -278,6 +278,10 @@ pub struct Applied {
     pub removed: Vec<ServiceName>,
     /// Notes for the operator, one line each.
     pub notes: Vec<String>,
+    /// For each service whose directory has kept its mode: whether it is closed to other users.
+    pub is_private: BTreeMap<ServiceName, bool>,
+    /// The ports that the firewall has left open, because something listened there before.
+    pub earlier_listeners: BTreeSet<u16>,
     /// The duration of the send, without its wait in the queue.
     pub took: Option<Duration>,
 }

@@ -97,6 +97,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/migrations.sh"),
     include_str!("receive/home_pages.sh"),
     include_str!("receive/settings.sh"),
+    include_str!("receive/listeners.sh"),
     include_str!("receive/prepare.sh"),
     include_str!("receive/activate.sh"),
     include_str!("receive/standby.sh"),

@@ -16,6 +16,7 @@ pub(crate) mod layout;
 pub(crate) mod lint;
 pub(crate) mod maintenance;
 pub(crate) mod persist;
+pub(crate) mod private_sources;
 pub(crate) mod processes;
 pub(crate) mod push;
 pub(crate) mod ranking;

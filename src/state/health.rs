@@ -102,6 +102,12 @@ pub(crate) struct HealthRecords {
     /// The Redis providers whose server had the accounts of another mesh, at their last load or check on a machine.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub shared_servers: BTreeSet<(ServiceName, NodeName)>,
+    /// The mode of the directories of each service with a `user`. It is missing while no machine has reported it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub directories: BTreeMap<ServiceName, DirectoryMode>,
+    /// The ports that were open before the firewall came, and on which the operator has not decided.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub open_ports: BTreeSet<(ServiceName, NodeName, u16)>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub job_bindings: BTreeSet<JobBinding>,
     /// For each unhealthy machine: the pushes that it has failed, by the digest of their targets, each with the
@@ -115,6 +121,16 @@ pub(crate) struct HealthRecords {
     /// releases of grid before 0.3 wrote this.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub held_versions: BTreeMap<NodeName, BTreeMap<Digest, HeldVersions>>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum DirectoryMode {
+    /// The service started so, or its key said so.
+    Private,
+    /// The machines that have reported had closed it. Others may differ.
+    FoundPrivate,
+    Open,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -27,8 +27,9 @@ pub struct Release {
     pub(crate) server_ports: BTreeMap<ServiceName, u16>,
     /// For one send: the services whose files on the machine may have secrets that another store generated.
     pub(crate) foreign: Vec<ServiceName>,
-    /// For one send: the services whose directory and data are closed to other users.
-    pub(crate) private: Vec<ServiceName>,
+    pub(crate) directories: Directories,
+    /// For one send: the machine closes these only if nothing else had opened them.
+    pub default_ports: Vec<DefaultPort>,
     /// For one send: the services that return to an earlier version.
     pub(crate) rolled_back: Vec<ServiceName>,
     /// For one send: the services that stay as they are after a failure. Only their grant lists are loaded.
@@ -41,6 +42,25 @@ pub struct Release {
     /// For one send: the versions of the services that were rendered, and not copied from the last release.
     pub(crate) versions: BTreeMap<ServiceName, Arc<Version>>,
     masks: OnceLock<Masks>,
+}
+
+/// For one send: the access of other users to each service's directory and data. Those of the other services are open.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Directories {
+    pub private: Vec<ServiceName>,
+    /// The machine keeps their mode, and reports it.
+    pub unchanged: Vec<ServiceName>,
+}
+
+/// A port that the firewall closes although no key asks for that.
+#[derive(Debug, Clone)]
+pub struct DefaultPort {
+    /// The TCP port.
+    pub number: u16,
+    /// The service that declares it.
+    pub service: ServiceName,
+    /// Whether an earlier listener on the port stops the service. Otherwise the port only stays open.
+    pub refuses_listener: bool,
 }
 
 /// For one send: the services whose home page must not break, and the script that requests those pages.
@@ -68,7 +88,8 @@ impl Release {
             tested: Vec::new(),
             server_ports: BTreeMap::new(),
             foreign: Vec::new(),
-            private: Vec::new(),
+            directories: Directories::default(),
+            default_ports: Vec::new(),
             rolled_back: Vec::new(),
             frozen: Vec::new(),
             set_aside: Vec::new(),

@@ -115,6 +115,8 @@ pub(crate) const INDEPENDENT_FILE: &str = "independent";
 pub(crate) const LEADER_MARKER: &str = "follows.";
 /// The start of the name of the file for each process that `stopped` keeps from running.
 pub(crate) const STOPPED_MARKER: &str = "stopped.";
+/// The start of the name of the file that has the key `private`, so that its change puts a machine behind.
+pub(crate) const PRIVATE_MARKER: &str = "private.";
 /// The start of the name of the file that has the port of a provider without accounts.
 pub(crate) const CALLEE_MARKER: &str = "port.tcp.";
 /// The script that asks a MySQL server for its addresses as its `admin`, whose change must restart nothing.
@@ -175,6 +177,7 @@ impl Effect {
                 || DEPENDENCY_FILES.contains(&name)
                 || name.starts_with(CALLEE_MARKER)
                 || name.starts_with(LEADER_MARKER)
+                || name.starts_with(PRIVATE_MARKER)
                 || name.starts_with(WEB_MARKER) =>
             {
                 Self::None

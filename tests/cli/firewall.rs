@@ -75,7 +75,7 @@ fn only_a_machine_with_a_port_to_close_gets_the_service() {
     assert_eq!(firewalls(&bench), 2);
     bench.edit("port = 8000", "port = 80");
     assert_eq!(firewalls(&bench), 1);
-    bench.edit("provides.kind", "listen = false\nprovides.kind");
+    bench.edit("provides.kind", "provides.public = true\nprovides.kind");
     assert_eq!(firewalls(&bench), 0);
 }
 

@@ -209,6 +209,8 @@ fn private_sources_are_withheld_and_named_before_the_send() {
         chmod(&bench, path, mode);
     }
     diff("+public 1");
+    // Otherwise the push would refuse these files.
+    chmod(&bench, "mesh.toml", 0o600);
     let pushed = bench.grid(&["push", "m"]).exits(0).stderr();
     for (path, mode) in private {
         assert!(

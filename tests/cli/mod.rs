@@ -45,6 +45,7 @@ mod operator_identity;
 mod outcome_messages;
 mod packages;
 mod pages;
+mod private_files;
 mod project_source;
 mod ps_and_maintenance;
 mod push;

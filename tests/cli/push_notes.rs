@@ -1,34 +1,6 @@
 //! The warnings, lint notes and hints that accompany a push.
 
-use std::os::unix::fs::PermissionsExt as _;
-
 use crate::support::{all_current, three_machines};
-
-#[test]
-fn a_private_source_gets_a_warning_and_keeps_its_digest() {
-    let bench = all_current();
-    std::fs::set_permissions(
-        bench.path("notice.txt"),
-        std::fs::Permissions::from_mode(0o600),
-    )
-    .unwrap();
-    bench.grid(&["status", "--exit-code"]).exits(0);
-    let warns = |command: &[&str]| {
-        bench
-            .grid(command)
-            .exits(0)
-            .stderr()
-            .contains("notice.txt (mode 0600)")
-    };
-    assert!(warns(&["check"]));
-    assert!(warns(&["push", "cygnus"]));
-    assert!(warns(&["push", "cygnus", "--dry-run"]));
-    bench.edit(
-        "source = \"notice.txt\"",
-        "source = \"notice.txt\"\nmode = \"0644\"",
-    );
-    assert!(!warns(&["check"]));
-}
 
 #[test]
 fn a_failed_push_folds_lint_notes_and_ends_with_the_failure() {

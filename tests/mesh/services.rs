@@ -139,7 +139,7 @@ provides = { kind = "rabbitmq", template = "a.j2", load = ["true"], hots = "m", 
     mesh.toml:6:81: unknown key `colour`
       6 | provides = { kind = "rabbitmq", template = "a.j2", load = ["true"], hots = "m", colour = "red" }
         |                                                                                 ^^^^^^
-        = valid keys: `rabbitmqctl`, `as`, `ca`, `host`, `kind`, `port`, `tls` and `via`
+        = valid keys: `rabbitmqctl`, `as`, `ca`, `host`, `kind`, `port`, `public`, `tls` and `via`
     "#);
 }
 

@@ -117,7 +117,10 @@ fn deployed_ports_stay_open_and_fail_each_push_until_the_key_is_set() {
         "[services.cache]",
         "defaults.firewall = true\n[services.cache]",
     );
-    site.expect(&[decided], Verdict::Done, "app@box", false);
+    site.expect(&[decided], Verdict::Incomplete, "app@box", false);
+    assert_eq!(site.closed_ports(), "8000 8001");
+    let closed = ("'redis' }", "'redis', public = false }");
+    site.expect(&[closed], Verdict::Done, "cache@data", false);
     assert_eq!(site.closed_ports(), "6379 8000 8001");
     site.expect(
         &[("defaults.firewall = true", "")],

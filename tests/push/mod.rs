@@ -9,6 +9,7 @@ mod early_logins;
 mod early_sessions;
 mod exposures;
 mod fence;
+mod firewall_table;
 mod forecasts;
 mod former_secrets;
 mod haproxy_credentials;

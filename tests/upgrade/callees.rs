@@ -22,8 +22,10 @@ fn the_markers_and_accounts_stay_as_they_are() {
     // grid's scripts, and its functions in `setup`, have changed since.
     let plan = fixture.grid(&["plan"]).stdout();
     let mut steps = plan.lines().filter_map(|line| line.strip_prefix("    "));
-    let is_harmless =
-        |step: &str| step.starts_with("setup ") || step == "no file changes or restarts";
+    let is_harmless = |step: &str| {
+        step.starts_with("setup ")
+            || ["apply grid-firewall", "no file changes or restarts"].contains(&step)
+    };
     assert!(steps.all(is_harmless), "{plan}");
     assert!(plan.contains("2 machines to send, 0 failed"), "{plan}");
     fixture

@@ -20,6 +20,7 @@ use crate::compose::templates::parse;
 use crate::compose::validate;
 use crate::mesh::{self, Diagnostic, DiagnosticKind, Diagnostics, Loaded};
 use crate::ops::lint;
+use crate::ops::private_sources;
 use crate::ops::unfetched::Unfetched;
 use crate::push::refusals;
 
@@ -55,7 +56,10 @@ pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
             .first()
             .map(ToString::to_string)
             .unwrap_or_default();
-        let refusals = refusals::of_declaration(mesh, sources).into_iter();
+        let private = private_sources::of_declaration((&directory, loaded), &*sources);
+        let refusals = refusals::of_declaration(mesh, sources)
+            .into_iter()
+            .chain(private);
         invalid.errors.extend(refusals.map(|refusal| Diagnostic {
             kind: DiagnosticKind::Declaration,
             file: file.clone(),

@@ -370,7 +370,7 @@ impl From<Applied> for AppliedView {
             mended,
             removed,
             notes,
-            took: _,
+            ..
         } = applied;
         Self {
             bytes,

@@ -24,7 +24,7 @@ hba_file() {
 declared_rules() {
 	while read -r verb port source; do
 		case $verb in
-		close) echo "close $port" ;;
+		close) grep -qsx "found $port" "$listeners" || echo "close $port" ;;
 		admit) resolve "$source" | sed "s/^/admit $port /" ;;
 		esac
 	done <"${0%/*}/rules"

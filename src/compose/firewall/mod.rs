@@ -3,17 +3,18 @@
 //! The service is not part of the mesh, because its placement follows from the machines' releases too.
 
 mod clients;
+mod decisions;
 mod ports;
 mod rules;
-mod unset;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub(super) use self::clients::ClientIndex;
-pub(crate) use self::ports::{callee_port_of, open_brokers};
+pub(super) use self::decisions::default_ports;
+pub(crate) use self::decisions::undecided_ports;
+pub(crate) use self::ports::{callee_port_of, newly_closed};
 pub(crate) use self::rules::{Client, Rules};
-pub(crate) use self::unset::undecided_ports;
 use super::files::Files;
 use super::{ComposeError, Composer, World};
 use crate::mesh::Limits;
@@ -81,7 +82,7 @@ impl Rules<'_> {
             files.command(&port.marker(), "")?;
         }
         for number in &self.open_ports {
-            files.command(&unset::open_marker(*number), "")?;
+            files.command(&decisions::open_marker(*number), "")?;
         }
         for (name, text) in self.scripts() {
             files.command(name, &text)?;
@@ -103,6 +104,7 @@ impl Rules<'_> {
         let table = include_str!("table.sh");
         let firewall = ShellScript::default()
             .set("key", &format!("{}.{root}", self.world.mesh.name))
+            .set("listeners", &format!("{}/setup/.listeners", self.node.root))
             .include(table)
             .include(include_str!("unit_texts.sh"))
             .include(shell_library::TEXT_FILES)

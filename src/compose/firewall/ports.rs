@@ -1,4 +1,4 @@
-//! Selects the ports that a machine closes. A port is closed before its service starts, and while anything that grid
+//! Selects the ports that a machine may close. A port is closed before its service starts, and while anything that grid
 //! started may listen on it.
 //!
 //! Each port has a marker in the release, since a service that stays may no longer be declared.
@@ -8,10 +8,9 @@ use std::ops::Range;
 
 use crate::compose::World;
 use crate::mesh::firewall::{BROKER_CLUSTER_PORTS, FIREWALL_SERVICE, is_closable};
-use crate::mesh::{Mesh, Node, Signals};
-
-use crate::state::sent::{Fleet, Machine};
-
+use crate::mesh::{Node, Signals};
+use crate::state::manifest::Manifest;
+use crate::state::sent::Machine;
 use crate::types::ServiceName;
 
 /// The ports that grid chooses for `web`.
@@ -25,6 +24,13 @@ pub(super) enum PortKind {
     Cluster,
     /// The port of a provider without accounts.
     Callee,
+}
+
+impl PortKind {
+    /// Whether it belongs to a database or a broker.
+    pub fn has_accounts(self) -> bool {
+        matches!(self, Self::Database | Self::Cluster)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -81,17 +87,37 @@ pub(super) fn recorded(machine: &Machine) -> impl Iterator<Item = Port> {
         .filter_map(Port::parse)
 }
 
+pub(super) fn of_release(release: &Manifest) -> impl Iterator<Item = Port> {
+    let firewall = release.services.get(FIREWALL_SERVICE).into_iter();
+    firewall
+        .flat_map(|held| held.command_names(FIREWALL_SERVICE))
+        .filter_map(Port::parse)
+}
+
+/// The ports for consumers that `release` closes, and `base` does not, each with its provider.
+pub(crate) fn newly_closed(release: &Manifest, base: Option<&Manifest>) -> Vec<(u16, ServiceName)> {
+    let earlier = base.into_iter().flat_map(of_release);
+    let earlier: BTreeSet<_> = earlier.map(|port| port.number).collect();
+    let ports = of_release(release).filter(|port| {
+        matches!(port.kind, PortKind::Database | PortKind::Callee)
+            && !earlier.contains(&port.number)
+    });
+    ports.map(|port| (port.number, port.service)).collect()
+}
+
 /// The number and the service of a callee's port, from the name of its marker.
 pub(crate) fn callee_port_of(marker: &str) -> Option<(u16, ServiceName)> {
     let port = Port::parse(marker).filter(|port| port.kind == PortKind::Callee)?;
     Some((port.number, port.service))
 }
 
-fn has_callee(world: &World<'_>, node: &Node, name: &ServiceName) -> bool {
+/// Whether the service stays on `node`, and is no longer a callee there.
+fn has_dropped_provides(world: &World<'_>, node: &Node, name: &ServiceName) -> bool {
     let mut held = world.machine(&node.name).possible();
     let declared = world.mesh.services.get(name);
-    declared.is_some_and(|service| service.traits().is_callee && service.nodes.contains(&node.name))
-        || held.any(|(other, held)| other == name && held.is_callee())
+    declared
+        .is_some_and(|service| !service.traits().is_callee && service.nodes.contains(&node.name))
+        && !held.any(|(other, held)| other == name && held.is_callee())
 }
 
 /// Whether the declaration gives a callee's port to a service on `node`, or to the site daemon.
@@ -121,9 +147,10 @@ fn may_listen(port: &Port, world: &World<'_>, node: &Node) -> bool {
     match port.kind {
         // Removing a provider does not stop its server.
         PortKind::Database | PortKind::Cluster => return true,
-        // `provides` need not match the running version, and a rollback may return to any former port.
+        // Likewise. Also, `provides` need not match the running version, and a rollback may return to any former port.
         PortKind::Callee => {
-            return has_callee(world, node, &port.service) && !is_declared(world, node, port);
+            return !has_dropped_provides(world, node, &port.service)
+                && !is_declared(world, node, port);
         }
         PortKind::Web => {}
     }
@@ -147,38 +174,6 @@ fn former_providers<'a>(world: &World<'a>, node: &Node) -> impl Iterator<Item = 
             .any(|place| place.node == node.name && place.server.is_some())
             .then_some(name)
     })
-}
-
-/// Whether the machine has had the broker `name` with open ports, so that it may have clients that grid does not know.
-fn has_open_broker(machine: &Machine, name: &ServiceName) -> bool {
-    machine.holds(name).is_some() && recorded(machine).all(|port| port.kind != PortKind::Cluster)
-}
-
-/// A warning for each broker that stays open although its machine has a firewall.
-pub(crate) fn open_brokers(mesh: &Mesh, fleet: &Fleet) -> Vec<String> {
-    let mut warnings = Vec::new();
-    for (name, service) in &mesh.services {
-        let ports = service.broker_ports();
-        let ports = ports
-            .iter()
-            .map(u16::to_string)
-            .collect::<Vec<_>>()
-            .join(", ");
-        for node in service.nodes.iter().filter(|_| !ports.is_empty()) {
-            let firewall = mesh.nodes.get(node).and_then(Node::enabled_firewall);
-            if firewall.is_some_and(|firewall| firewall.closes_brokers.is_none())
-                && fleet
-                    .get(node)
-                    .is_some_and(|machine| has_open_broker(machine, name))
-            {
-                warnings.push(format!(
-                    "ports open to every network: {ports} ({name} on {node}); set `firewall = {{ brokers = true }}` to \
-                     close them, or `brokers = false` to keep them open"
-                ));
-            }
-        }
-    }
-    warnings
 }
 
 pub(super) fn select(world: &World<'_>, node: &Node) -> BTreeSet<Port> {
@@ -210,36 +205,28 @@ pub(super) fn select(world: &World<'_>, node: &Node) -> BTreeSet<Port> {
                 .into_iter()
                 .map(|port| Port::new(port, PortKind::Web, name)),
         );
-        let firewall = node.enabled_firewall();
-        let closes_brokers = firewall.and_then(|firewall| firewall.closes_brokers);
         for number in service.broker_ports() {
-            let port = if BROKER_CLUSTER_PORTS.contains(&number) {
-                Port::new(number, PortKind::Cluster, name)
+            let kind = if BROKER_CLUSTER_PORTS.contains(&number) {
+                PortKind::Cluster
             } else {
-                Port::new(number, PortKind::Database, name)
+                PortKind::Database
             };
-            if closes_brokers.unwrap_or_else(|| !has_open_broker(machine, name)) {
-                ports.insert(port)
-            } else {
-                ports.remove(&port)
-            };
+            ports.insert(Port::new(number, kind, name));
         }
-        let provided = service.provides.as_ref().map(|provides| provides.port);
-        if service.traits().is_callee {
-            ports.extend(provided.map(|port| Port::new(port, PortKind::Callee, name)));
+        let Some(provides) = &service.provides else {
             continue;
+        };
+        // A provider may take over the closed port of a server that it does not install. Its consumers need that port.
+        let is_closed =
+            |port: &Port| port.number == provides.port && port.kind == PortKind::Database;
+        if service.traits().is_callee {
+            ports.insert(Port::new(provides.port, PortKind::Callee, name));
+        } else if service.server_port(node).is_some()
+            || service.is_public == Some(false)
+            || ports.iter().any(is_closed)
+        {
+            ports.insert(Port::new(provides.port, PortKind::Database, name));
         }
-        // A provider may take over a closed port without `listen`, and its consumers need the port too.
-        let inherited = provided.filter(|number| {
-            ports
-                .iter()
-                .any(|port| port.number == *number && port.kind == PortKind::Database)
-        });
-        // A package's upgrade may open a server that was installed closed.
-        let private = provided.filter(|_| service.setup.has_loopback_server);
-        let server = service.server_port(node);
-        let server = server.or(inherited).or(private);
-        ports.extend(server.map(|port| Port::new(port, PortKind::Database, name)));
     }
     ports.retain(|port| is_closable(port.number, node));
     ports

@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::ports::{self, Port, PortKind};
-use super::{ClientIndex, unset};
+use super::ClientIndex;
+use super::decisions::{self, Decisions};
+use super::ports::{Port, PortKind};
 use crate::compose::World;
 use crate::compose::replacements::domains::route_of;
 use crate::compose::rules::grants;
@@ -28,7 +29,7 @@ pub(crate) struct Rules<'a> {
     pub(super) node: &'a Node,
     pub(super) settings: &'a Firewall,
     pub(super) ports: BTreeSet<Port>,
-    /// The deployed ports that stay open while the key is not set.
+    /// The ports that stay open, by a key or for want of one.
     pub(super) open_ports: BTreeSet<u16>,
 }
 
@@ -40,25 +41,21 @@ impl<'a> Rules<'a> {
             Some(_) => node.enabled_firewall()?,
             None => Firewall::unset(),
         };
-        let mut ports = ports::select(world, node);
-        let open_ports = match node.firewall {
-            Some(_) => BTreeSet::new(),
-            None => unset::keep_open(world, node, &mut ports),
-        };
-        (!ports.is_empty()).then_some(Self {
+        let decisions = Decisions::of(world, node);
+        (!decisions.closed.is_empty()).then(|| Self {
             world,
             node,
             settings,
-            ports,
-            open_ports,
+            open_ports: decisions.open_numbers(),
+            ports: decisions.closed,
         })
     }
 
     /// The services that would open a port to every network, if they arrived without these rules.
     pub fn dependents(&self) -> BTreeSet<&ServiceName> {
-        let closed = unset::recorded_numbers(self.world, self.node);
+        let closed = decisions::recorded_numbers(self.world, self.node);
         let new = self.ports.iter().filter(|port| {
-            !closed.contains(&port.number) && unset::is_new(self.world, self.node, port)
+            !closed.contains(&port.number) && decisions::is_new(self.world, self.node, port)
         });
         new.map(|port| &port.service).collect()
     }
@@ -124,7 +121,7 @@ impl<'a> Rules<'a> {
 
     /// The clients of the ports that the machine has closed already.
     pub fn clients_of_closed_ports(&self) -> Vec<Client> {
-        let closed = unset::recorded_numbers(self.world, self.node);
+        let closed = decisions::recorded_numbers(self.world, self.node);
         let ports = self
             .active_ports()
             .filter(|port| closed.contains(&port.number));

@@ -15,7 +15,7 @@ use crate::mesh::{FileContent, Limits, Node, Service};
 use crate::provision::secrets;
 use crate::state::bundle::Content;
 use crate::state::manifest::{Bound, Grants, ServiceManifest, Step, default_mode};
-use crate::state::steps::{CALLEE_MARKER, SETTINGS_FILE};
+use crate::state::steps::{CALLEE_MARKER, PRIVATE_MARKER, SETTINGS_FILE};
 use crate::types::ServiceName;
 
 impl Composer {
@@ -55,6 +55,9 @@ impl Composer {
             if let Some(script) = provider.settings_script(owner, &connection) {
                 files.command(SETTINGS_FILE, &service.admin_script(script))?;
             }
+        }
+        if let Some(is_private) = service.is_private {
+            files.command(&format!("{PRIVATE_MARKER}{is_private}"), "")?;
         }
         serving::add_markers(files)?;
         files.data_rules(service)?;

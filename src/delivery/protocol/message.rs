@@ -73,6 +73,8 @@ pub(super) enum ErrorCode {
     ReadBack,
     /// A new version has broken a home page.
     HomePage,
+    /// A new provider's port had a listener before.
+    EarlierListener,
     /// A service's command exceeded its time limit.
     Timeout,
     /// A service's command exited with this status.
@@ -98,6 +100,7 @@ impl ErrorCode {
             "chown" => Self::Chown,
             "read-back" => Self::ReadBack,
             "home-page" => Self::HomePage,
+            "earlier-listener" => Self::EarlierListener,
             "timeout" => Self::Timeout,
             // ksh93 reports a signal as 256 plus its number.
             _ => {
@@ -145,6 +148,13 @@ pub(super) enum Message {
     Applied(ServiceName),
     Removed(ServiceName),
     Kept(ServiceName),
+    /// The mode that a service's directory has kept.
+    Directory {
+        service: ServiceName,
+        is_private: bool,
+    },
+    /// A port that the firewall leaves open for an earlier listener.
+    Listener(u16),
     /// Describes the next `Fail`.
     Code(ErrorCode),
     Fail {
@@ -265,6 +275,14 @@ pub(super) fn message(line: &str) -> Option<Message> {
         "applied" => Message::Applied(service(rest)?),
         "removed" => Message::Removed(service(rest)?),
         "kept" => Message::Kept(service(rest)?),
+        "directory" => {
+            let (name, mode) = rest.split_once(' ')?;
+            Message::Directory {
+                service: service(name)?,
+                is_private: mode == "private",
+            }
+        }
+        "listener" => Message::Listener(rest.parse().ok()?),
         "unknown" => Message::Unknown(service(rest)?),
         "code" => Message::Code(ErrorCode::parse(rest)?),
         "fail" => {

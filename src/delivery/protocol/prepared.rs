@@ -198,7 +198,15 @@ impl<'a> PreparedSend<'a> {
                 web_services: texts(&exchange.web_services),
                 tested: texts(&manifest.tested),
                 foreign: texts(&manifest.foreign),
-                private: texts(&manifest.private),
+                private: texts(&manifest.directories.private),
+                same_mode: texts(&manifest.directories.unchanged),
+                default_ports: texts(manifest.default_ports.iter().map(|port| {
+                    if port.refuses_listener {
+                        format!("{}:{}", port.number, port.service)
+                    } else {
+                        port.number.to_string()
+                    }
+                })),
                 rolled_back: texts(&manifest.rolled_back),
                 frozen: texts(&manifest.frozen),
                 set_aside: texts(&manifest.set_aside),

@@ -7,7 +7,10 @@ use std::time::{Duration, Instant};
 use zeroize::Zeroizing;
 
 use super::encoder::WRITE_BYTES;
-use super::hints::{failure_hint, generated_service_hint, login_hint, process_hint, removal_hint};
+use super::hints::{
+    failure_hint, generated_service_hint, login_hint, private_directory_hint, process_hint,
+    removal_hint,
+};
 use super::message::{ErrorCode, Message, sanitize};
 use super::parser::Parser;
 use super::step_output::{StepOutput, is_report};
@@ -21,7 +24,7 @@ use crate::delivery::receipt::{ExactStep, FailedStep, Failure, StepKind, failure
 use crate::delivery::redact::Secrets;
 use crate::delivery::script::{READS, READY, framed_receiver};
 use crate::mesh::is_network_service;
-use crate::state::manifest::Manifest;
+use crate::state::Release;
 use crate::state::steps::{CERTIFICATE, STOP};
 use crate::types::ServiceName;
 use crate::types::excerpt::{self, excerpt};
@@ -73,7 +76,7 @@ pub(super) struct MessageReader<'a> {
     withholding: Withholding,
     pub on_progress: &'a mut dyn FnMut(Progress),
     /// The manifest being sent; `None` for a query.
-    pub wanted: Option<&'a Manifest>,
+    pub wanted: Option<&'a Release>,
 }
 
 impl<'a> MessageReader<'a> {
@@ -273,6 +276,7 @@ impl<'a> MessageReader<'a> {
                 last_lines,
             ),
         };
+        let hint = hint.or_else(|| private_directory_hint(&self.wanted?.directories, &output));
         let hint = match &service {
             Some(service) => process_hint(hint, &printed, run.as_ref(), service),
             None => hint,

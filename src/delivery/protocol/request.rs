@@ -76,6 +76,10 @@ pub(super) struct SendFields {
     pub foreign: Vec<String>,
     /// The services whose directory and data are closed to other users.
     pub private: Vec<String>,
+    /// The services whose directory and data keep their mode.
+    pub same_mode: Vec<String>,
+    /// `PORT` or `PORT:SERVICE` for each [`DefaultPort`](crate::state::release::DefaultPort).
+    pub default_ports: Vec<String>,
     /// The services that return to an earlier version.
     pub rolled_back: Vec<String>,
     /// The services that stay as they are after a failure in this push. Only their grant lists are loaded.
@@ -160,6 +164,8 @@ impl Request {
             ("tested", send.tested.join(" ")),
             ("foreign", send.foreign.join(" ")),
             ("private", send.private.join(" ")),
+            ("same_mode", send.same_mode.join(" ")),
+            ("default_ports", send.default_ports.join("\n")),
             ("rolled_back", send.rolled_back.join(" ")),
             ("frozen", send.frozen.join(" ")),
             ("set_aside", send.set_aside.join(" ")),

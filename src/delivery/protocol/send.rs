@@ -176,6 +176,15 @@ pub(in crate::delivery) fn send(
             Message::Kept(name) => {
                 received.kept.insert(name);
             }
+            Message::Directory {
+                service,
+                is_private,
+            } => {
+                received.applied.is_private.insert(service, is_private);
+            }
+            Message::Listener(port) => {
+                received.applied.earlier_listeners.insert(port);
+            }
             Message::Fail {
                 step,
                 service,

@@ -50,6 +50,8 @@
 #   stopping/NAME         the same script, once the instance was told to stop; the next run or transfer confirms the
 #                         stop
 #   setup/NAME            the hash of the last `setup` that succeeded
+#   setup/.listeners      "free PORT" if nothing listened to the network before `setup`; "found PORT" if something did,
+#                         so that the firewall leaves it open
 #   setup/.units/         the web servers and sockets that `setup` has installed
 #   setup/.NAME.redis     the admin passwords that the server may have
 #   setup/.NAME.former-ports  the ports of the Redis servers that may still have its accounts

@@ -20,6 +20,8 @@
 #   settling                  An interrupted send is being completed or rolled back
 #   loaded, applied, removed, kept SERVICE
 #                             Results. `kept` names a grant list that stays loaded after a failure
+#   directory SERVICE MODE    The mode that the service's directory has kept: `open` or `private`
+#   listener PORT             The firewall leaves this port open, because it had a listener before
 #   mended TEXT, restored FILE, note TEXT
 #                             Repairs, and a remark for the operator
 #   code CODE, then fail STEP SERVICE CAUSE

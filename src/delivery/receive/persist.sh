@@ -295,7 +295,7 @@ own_data() {
 	{
 		[ ! -f "$releases/$1/commands/$svc/user" ] && [ ! -f "$unowned" ] || each_persistent "$releases/$1" give_to_user
 		[ "$is_given" ] || true >"$unowned"
-		chown -- "$owner" "$root/data/$svc" && [ "$is_given" ] && rm -f "$unowned"
+		{ chown -- "$owner:" "$root/data/$svc" 2>/dev/null || chown -- "$owner" "$root/data/$svc"; } && [ "$is_given" ] && rm -f "$unowned"
 	} 2>&6 || read_error || fail persist "$svc" "failed to give the persistent data to $owner: $error" root-io
 }
 own_new_data() { own_data "$new"; }

@@ -115,7 +115,7 @@ select_incoming_workdir() {
 		announce verify - 300
 		persistent=$(each_persistent "$releases/$new" print_persistent)
 		mirror_directory "$workdir" "$scratch/view" "" || return 1
-		! has "$request_private" "$svc" || chmod o= "$scratch/view" || return 1
+		! is_private || chmod o= "$scratch/view" || return 1
 		for path in $swaps; do
 			relative=${path#services/"$svc"/}
 			if [ "$relative" = "$path" ]; then

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use super::application::Process;
+use crate::kinds::is_built_in;
 use crate::mesh::{Mesh, Node, Service, Signals};
 use crate::types::{SignalMode, is_loopback};
 
@@ -24,7 +25,7 @@ pub(crate) struct Firewall {
     pub allow: Vec<String>,
     /// Whether a port is closed although it has other clients.
     pub is_confirmed: bool,
-    /// `None` closes only new brokers, because earlier releases left the others open.
+    /// The default of `provides.public` for brokers, inverted.
     pub closes_brokers: Option<bool>,
 }
 
@@ -80,13 +81,23 @@ impl Signals {
 }
 
 impl Service {
-    /// Whether the service shows that its machines have root and systemd, which the firewall needs too.
+    /// Whether the service shows that its machines have root and systemd, which the firewall needs too, or asks for it.
     pub(crate) fn needs_systemd(&self) -> bool {
         let application = &self.application;
         !application.run.is_empty()
             || !application.units.is_empty()
             || application.image.is_some()
             || (self.setup.installs_server && self.provides.is_some())
+            || self.is_public == Some(false)
+    }
+
+    /// The operator's decision on the provider's ports on `node`.
+    pub(crate) fn is_public_on(&self, node: &Node) -> Option<bool> {
+        if self.is_public.is_some() || self.broker_ports().is_empty() {
+            return self.is_public;
+        }
+        let closes_brokers = node.firewall.as_ref()?.closes_brokers?;
+        Some(!closes_brokers)
     }
 
     /// The ports that grid opens to the network of `node`, and that the firewall can close.
@@ -99,14 +110,23 @@ impl Service {
             .collect()
     }
 
-    /// The port of a callee, or the one on which grid makes the service's database server listen to the network.
+    /// The port of a callee or a container, or of a database or broker that the service installs or runs.
     pub(crate) fn server_port(&self, node: &Node) -> Option<u16> {
         let provides = self.provides.as_ref()?;
         let host = provides.host.as_deref().unwrap_or(node.host());
         let is_opened = self.setup.listener.is_some()
             || self.application.container_port().is_some()
             || self.traits().is_callee;
-        (is_opened && !is_loopback(host)).then_some(provides.port)
+        // The server's own configuration may listen on more addresses than `host`.
+        let is_local = is_loopback(host) || host == node.host();
+        let runs_server = !self.application.units.is_empty()
+            || (self.application.image.is_none()
+                && (self.application.run.values()).any(|process| process.schedule.is_none()));
+        let has_own_server = is_built_in(provides.provider.name())
+            && !is_loopback(node.host())
+            && (self.setup.installs_server || (runs_server && is_local));
+        (has_own_server || self.setup.has_loopback_server || (is_opened && !is_loopback(host)))
+            .then_some(provides.port)
     }
 
     /// The ports of a RabbitMQ from `packages`, which listens on every address.

@@ -63,6 +63,10 @@ pub struct Service {
     pub(crate) caches: Vec<CachePattern>,
     /// Names in `run` of the declared version.
     pub(crate) stopped: BTreeSet<ProcessName>,
+    /// The key `private`.
+    pub(crate) is_private: Option<bool>,
+    /// The key `provides.public`.
+    pub(crate) is_public: Option<bool>,
     pub(crate) gitignore_sources: Vec<GitignoreSource>,
     /// A declared service. Following these never leads to a cycle.
     pub follows: Option<ServiceName>,
@@ -134,6 +138,8 @@ impl Service {
             has_local_balancer: false,
             caches: Vec::new(),
             stopped: BTreeSet::new(),
+            is_private: None,
+            is_public: None,
             gitignore_sources: Vec::new(),
             follows: None,
             renamed_from: Vec::new(),

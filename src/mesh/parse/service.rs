@@ -353,6 +353,7 @@ fn provides(
         ));
         return;
     };
+    draft.service.is_public = common.public;
     draft.service.provides = Some(Provides {
         provider,
         host: common.host.map(|host| host.0),

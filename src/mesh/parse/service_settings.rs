@@ -32,6 +32,7 @@ pub(super) fn read(raw: &raw::Service, service: &mut Service, problems: &mut Vec
     service.has_fixed_port = raw.web.as_ref().is_some_and(|web| web.value.port.is_some())
         || processes.any(|process| process.socket.is_some());
     service.stopped = raw.stopped.iter().cloned().collect();
+    service.is_private = raw.private;
     service.drain = (raw.drain.as_ref()).and_then(|table| drain::read(table, problems));
     service.follows.clone_from(&raw.follows);
     let former_names = raw.renamed_from.iter().flat_map(|names| names.as_slice());
@@ -45,11 +46,19 @@ pub(crate) fn validate(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
         container::validate(draft, problems);
         persist::validate(draft, problems);
         stopped::validate(draft, problems);
+        validate_private(draft, problems);
         setup::validate_redis_data(draft, problems);
     }
     follows::validate(drafts, problems);
     renamed::validate(drafts, problems);
     drain::validate(drafts, problems);
+}
+
+fn validate_private(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
+    if draft.service.is_private == Some(true) && draft.service.application.user.is_none() {
+        let message = "`private = true` requires `user`, who may still read the directory";
+        problems.push(Problem::bare(span_of(draft, "private"), message));
+    }
 }
 
 pub(super) fn limited<'a>(

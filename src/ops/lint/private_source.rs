@@ -1,6 +1,4 @@
-//! Warns about private local files that become world-readable on machines.
-//!
-//! The local mode is not copied, because digests would then depend on the checkout's umask.
+//! Warns about private local files that become world-readable on machines, where that is no cause for a refusal.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,8 +6,10 @@ use std::sync::Arc;
 use camino::Utf8Path;
 
 use crate::compose::includes::exposed_templates;
+use crate::compose::render::private_directories::is_private_by_default;
 use crate::compose::sources::Sources;
-use crate::mesh::{FileContent, FileDeclaration, Loaded};
+use crate::mesh::{FileContent, Loaded};
+use crate::ops::private_sources::{has_telling_modes, is_reachable};
 use crate::ops::sources::privacy::Restrictions;
 use crate::ops::text::short_list;
 
@@ -19,25 +19,28 @@ pub(super) fn run(
     loaded: &Loaded,
     sources: &Arc<dyn Sources>,
 ) -> Option<String> {
-    let mut restrictions = Restrictions::default();
-    let mut exposed = |file: &FileDeclaration| match (&file.content, file.mode) {
-        // The sources know the modes of the files that they have read.
-        (FileContent::Source(path), _) if !sources.is_private(path) => None,
-        (FileContent::Source(path), None) => restrictions.on(directory, path),
-        (FileContent::Source(path), Some(mode))
-            if mode.bits() & 0o004 != 0 && loaded.directory_files.contains(path) =>
-        {
-            restrictions.on(directory, path)
-        }
-        _ => None,
-    };
-    let files = loaded
-        .mesh
-        .services
-        .values()
-        .flat_map(|service| &service.files);
-    let mut private: BTreeSet<_> = files.filter_map(&mut exposed).collect();
+    let (mut restrictions, mut private) = (Restrictions::default(), BTreeSet::new());
+    let is_refused = has_telling_modes(directory, loaded);
     for service in loaded.mesh.services.values() {
+        let is_closed =
+            (service.is_private).unwrap_or_else(|| is_private_by_default(&loaded.mesh, service));
+        for file in service
+            .files
+            .iter()
+            .filter(|file| is_reachable(is_closed, file))
+        {
+            let FileContent::Source(path) = &file.content else {
+                continue;
+            };
+            let is_exposed = match file.mode {
+                None => !is_refused,
+                Some(mode) => mode.bits() & 0o004 != 0 && loaded.directory_files.contains(path),
+            };
+            // The sources know the modes of the files that they have read.
+            if is_exposed && sources.is_private(path) {
+                private.extend(restrictions.on(directory, path));
+            }
+        }
         let templates = exposed_templates(&loaded.mesh, service, sources);
         private.extend(
             templates

@@ -13,6 +13,7 @@ use crate::compose::sources::Sources;
 use crate::compose::with_recorded;
 use crate::delivery::{Dispatch, Gate};
 use crate::ops::accounts::reused;
+use crate::ops::private_sources;
 use crate::ops::store::{Reading, superseded_by};
 use crate::ops::unfetched::Unfetched;
 use crate::push::plan::Plan;
@@ -60,7 +61,7 @@ impl<'a> DryRun<'a> {
             sources.preload(loaded, &state.fleet);
             unfetched = Some(Unfetched::find(directory, loaded, &sources));
         }
-        let refusals = match (&unfetched, real.as_mut()) {
+        let mut refusals = match (&unfetched, real.as_mut()) {
             (Some(unfetched), Some(store)) => {
                 unfetched.refusals(store, state, request.options.today)?
             }
@@ -69,6 +70,10 @@ impl<'a> DryRun<'a> {
             }
             (_, None) => Vec::new(),
         };
+        if unfetched.is_some() {
+            let (declaration, world) = ((directory.as_path(), loaded), state.world(mesh));
+            refusals.extend(private_sources::refusals(declaration, &*sources, &world));
+        }
         let sources: Arc<dyn Sources> = sources;
         let mut findings = super::locked::warnings(
             directory,

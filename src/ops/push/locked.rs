@@ -11,7 +11,6 @@ use super::large_change::store_large_change;
 use super::new_hosts::NewHosts;
 use super::refusal::{checkout_refusals, refuse_superseded, refuse_widened_account};
 use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, refuse_renamed};
-use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
 use crate::compose::with_recorded;
 use crate::delivery::StepKind;
@@ -19,6 +18,7 @@ use crate::mesh::{Loaded, Mesh};
 use crate::ops::accounts::reused::{self, ReusedAccount};
 use crate::ops::lint::{push_warnings, servers_left_open};
 use crate::ops::persist::{data_left_behind, keys_left};
+use crate::ops::private_sources;
 use crate::ops::store::{Writing, record_checkout};
 use crate::ops::swim_keys;
 use crate::ops::unfetched::Unfetched;
@@ -73,7 +73,11 @@ pub(crate) fn run_push<F: Frontend>(
     }
     let unfetched = delivers_versions.then(|| Unfetched::find(directory, loaded, &files));
     let refusals = match &unfetched {
-        Some(unfetched) => unfetched.refusals(store, state, options.today)?,
+        Some(unfetched) => [
+            unfetched.refusals(store, state, options.today)?,
+            private_sources::refusals((directory, loaded), &*files, &state.world(&loaded.mesh)),
+        ]
+        .concat(),
         None => checkout_refusals((directory, loaded), &files, (state, store), request)?,
     };
     let git = writing.git.as_ref();
@@ -226,7 +230,6 @@ pub(super) fn warnings(
         FindingKind::Declaration,
         push_warnings(directory, loaded, sources),
     );
-    add(FindingKind::Access, open_brokers(mesh, fleet));
     warnings.extend(shared_accounts);
     warnings.extend(servers_left_open(loaded, fleet));
     warnings.extend(keys_left(loaded, fleet));

@@ -1,10 +1,9 @@
 //! Names the listeners that `firewall` leaves open or shuts in, for `grid status --probe`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::delivery::traffic::listeners::{Exposure, Listener, MachinePorts, list_ports};
 use crate::delivery::{Couriers, Target};
-use crate::kinds::Custom;
 use crate::mesh::firewall::is_closable;
 use crate::mesh::{Mesh, Node, Service};
 use crate::types::text::list;
@@ -18,7 +17,7 @@ pub(super) fn probe(couriers: &Couriers, mesh: &Mesh, targets: &[Target]) -> Vec
         match (answer, mesh.nodes.get(&name)) {
             (Ok(ports), Some(node)) => {
                 let machine = ProbedMachine { mesh, node, ports };
-                findings.extend(machine.open_ports_note());
+                findings.extend(machine.open_ports_notes());
                 findings.extend(machine.former_port_warnings());
             }
             (Ok(_), None) => {}
@@ -49,32 +48,48 @@ impl ProbedMachine<'_> {
         })
     }
 
-    fn open_ports_note(&self) -> Option<Finding> {
-        let mut open = BTreeSet::new();
+    fn open_ports_notes(&self) -> Vec<Finding> {
+        let mut groups = BTreeMap::<_, BTreeSet<_>>::new();
         for listener in self.listeners(Exposure::Open) {
-            let Some(service) = self.service_of(listener) else {
-                continue;
-            };
-            let network = service.application.network();
-            let published = network
-                .and_then(|network| network.publish)
-                .map(|address| address.port());
-            if is_closable(listener.port, self.node) && published != Some(listener.port) {
-                open.insert((listener.port, &service.name));
+            if let Some(service) = self.service_of(listener)
+                && let Some(remedy) = self.remedy(service, listener.port)
+            {
+                let ports = groups.entry(remedy).or_default();
+                ports.insert((listener.port, &service.name));
             }
         }
-        if open.is_empty() {
+        let notes = groups.into_iter().map(|(remedy, open)| {
+            let ports = list(open.iter().map(|(port, name)| format!("{port} ({name})")));
+            let note = FindingKind::Access.note(format!(
+                "`firewall` leaves these ports open to every network: {ports}"
+            ));
+            note.on(&self.node.name).with_remedy(remedy.to_owned())
+        });
+        notes.collect()
+    }
+
+    /// The way to close an open `port` of `service`. `None` if it is meant to be open.
+    fn remedy(&self, service: &Service, port: u16) -> Option<&'static str> {
+        let network = service.application.network();
+        let published = network.and_then(|network| network.publish);
+        if !is_closable(port, self.node) || published.is_some_and(|address| address.port() == port)
+        {
             return None;
         }
-        let ports = list(open.iter().map(|(port, name)| format!("{port} ({name})")));
-        let remedy = format!(
-            "to close a port, listen on 127.0.0.1, or declare it with {}",
-            Custom::CALLEE_EXAMPLE
-        );
-        let note = FindingKind::Access.note(format!(
-            "`firewall` leaves these ports open to every network: {ports}"
-        ));
-        Some(note.on(&self.node.name).with_remedy(remedy))
+        let is_provided = service.broker_ports().contains(&port)
+            || (service.provides.as_ref()).is_some_and(|provides| provides.port == port);
+        if is_provided && service.is_public_on(self.node) == Some(true) {
+            None
+        } else if service.web_ports().contains(&port) {
+            Some("to close the ports of `web`, set `firewall = true`")
+        } else if is_provided {
+            Some("to close a provider's port, set `provides.public = false`")
+        } else {
+            Some(
+                "to close a port, listen on 127.0.0.1, or declare it with \
+                 `provides = { kind = \"custom\", port = PORT, public = false }`",
+            )
+        }
     }
 
     fn former_port_warnings(&self) -> impl Iterator<Item = Finding> {
@@ -84,7 +99,10 @@ impl ProbedMachine<'_> {
 
     /// `None` unless `callee` has left `port` to another listener, whose own clients are rejected.
     fn former_port_warning(&self, port: u16, callee: &ServiceName) -> Option<Finding> {
-        if self.mesh.services.get(callee)?.provides.as_ref()?.port == port {
+        let declared = self.mesh.services.get(callee);
+        let declared = declared.filter(|service| service.nodes.contains(&self.node.name));
+        let provides = declared.and_then(|service| service.provides.as_ref());
+        if provides.is_some_and(|provides| provides.port == port) {
             return None;
         }
         let listeners = || {
@@ -97,6 +115,8 @@ impl ProbedMachine<'_> {
                 service.name.as_str(),
                 "to release the port, declare it in that service's `web`, `provides`, `socket` or `image.publish`",
             ),
+            // This may be the callee's own server, which its removal has not stopped.
+            None if declared.is_none() => return None,
             None => (
                 listeners()
                     .map(|listener| listener.unit().unwrap_or("another program"))

@@ -241,6 +241,9 @@ fn take_settings(service: &mut Service, declared: &Service, state: &State, deplo
             (service.stopped).retain(|name| !declared.application.run.contains_key(name));
         }
         service.stopped.extend(declared.stopped.iter().cloned());
+        if deploy.checkout == CheckoutState::Current {
+            service.is_private = declared.is_private;
+        }
     }
     let is_managed = !service.setup.installs_server && service.application.run.is_empty();
     if deploy.takes_network()

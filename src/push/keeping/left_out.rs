@@ -41,12 +41,16 @@ fn of_service(old: &Service, new: &Service) -> Vec<&'static str> {
         declared.is_some_and(|declared| declared != consumption)
     });
     changed([
-        ("provides", old.provides != new.provides),
+        (
+            "provides",
+            old.provides != new.provides || old.is_public != new.is_public,
+        ),
         ("consumes", has_other_options),
         ("persist", old.persist != new.persist),
         ("packages", old.setup.packages != new.setup.packages),
         ("setup", old.setup.commands != new.setup.commands),
         ("listen", old.setup.listener != new.setup.listener),
+        ("private", old.is_private != new.is_private),
         ("stopped", old.stopped != new.stopped),
     ])
 }

@@ -15,6 +15,7 @@ mod frozen_versions;
 pub(crate) mod hotfixes;
 mod kept_service;
 mod left_out;
+mod open_directories;
 mod open_paths;
 mod open_ports;
 mod placement;
@@ -53,7 +54,7 @@ use crate::types::{Digest, Finding, NodeName, ServiceName};
 pub(crate) enum Scope {
     #[default]
     Everything,
-    /// Accounts, secrets, and the rollbacks of these services. Without a rollback, also `stopped`.
+    /// Accounts, secrets, and the rollbacks of these services. Without a rollback, also `stopped` and `private`.
     KeepVersions { rolled_back: BTreeSet<ServiceName> },
     /// None. The service restarts on the named machines, in their acknowledged releases.
     Restart(ServiceName),
@@ -162,10 +163,16 @@ impl<'a> Keeping<'a> {
             let world = state.world(mesh);
             keeping.refusals = refusals::find(&composer, &world, (deploy, &absent), holds);
             drop(world);
-            if (keeping.refusals.iter()).all(|refusal| refusal.effect == Effect::Delivers) {
-                return Ok(keeping);
+            if (keeping.refusals.iter()).any(|refusal| refusal.effect != Effect::Delivers) {
+                selection::hold_refused(&mut keeping, &composer, (deploy, &absent), state)?;
             }
-            selection::hold_refused(&mut keeping, &composer, (deploy, &absent), state)?;
+        }
+        if deploy.scope.restarted().is_none() {
+            open_directories::record(keeping.mesh(), state);
+            open_ports::record(keeping.mesh(), state);
+        }
+        if keeping.deployed.is_none() {
+            return Ok(keeping);
         }
         let sources = with_recorded(keeping.mesh(), Arc::clone(inputs.sources));
         keeping.with_unreadable_secrets = secrets::unknown(&keeping, sources.as_ref(), state);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::absent::Absent;
-use super::{clear_text, document_root, open_paths, open_ports, shared_redis};
+use super::{clear_text, document_root, open_paths, shared_redis};
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
@@ -20,7 +20,6 @@ const RULES: &[Rule] = &[
     |_, world, deploy, _| super::first_loads::refusals(world, deploy),
     |_, world, _, _| super::declared_faults::in_versions(world.mesh),
     |_, world, _, absent| clear_text::find(world, absent),
-    |_, world, _, _| open_ports::find(world),
     |_, world, _, absent| shared_redis::shared_queues(world, absent),
     |composer, world, _, _| document_root::find(composer, world),
     |_, world, _, absent| open_paths::find(world, absent),

@@ -27,11 +27,15 @@ impl Keeping<'_> {
         today: Date,
     ) -> Vec<Finding> {
         // This push may have found them, or their end.
-        let mut shared = Vec::new();
-        if self.scope.is_everything() && !self.recovers {
-            shared = super::shared_redis::shared_servers(world);
+        let mut found = Vec::new();
+        if self.scope.is_everything() {
+            found.extend(super::open_ports::find(world));
+            found.extend(super::open_directories::find(world));
+            if !self.recovers {
+                found.extend(super::shared_redis::shared_servers(world));
+            }
         }
-        let refusals = self.refusals.iter().chain(&shared);
+        let refusals = self.refusals.iter().chain(&found);
         let refusals = refusals.filter(|refusal| !refusal.message.is_empty());
         let mut faults: Vec<_> = refusals.map(|refusal| refusal.finding()).collect();
         for ((node, name), obstacle) in &progress.obstacles {

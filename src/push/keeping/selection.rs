@@ -102,7 +102,7 @@ pub(super) fn hold_refused(
     Ok(())
 }
 
-/// A held service takes only additions to `stopped`. A service without an entry is new, and gets no machine.
+/// A held service takes only `private` and additions to `stopped`. A service without an entry is new, and gets no machine.
 fn hold(mesh: &mut Mesh, name: &ServiceName, holds_only_version: bool, state: &StoredState<'_>) {
     let (entry, declared) = (state.record.entry(name), mesh.services.get(name).cloned());
     let stopped = declared.iter().chain(entry.map(|entry| &entry.service));
@@ -120,6 +120,9 @@ fn hold(mesh: &mut Mesh, name: &ServiceName, holds_only_version: bool, state: &S
     }
     if let Some(service) = mesh.services.get_mut(name) {
         (service.stopped, service.image_source) = (stopped, None);
+        if let Some(declared) = declared {
+            service.is_private = declared.is_private;
+        }
     }
 }
 

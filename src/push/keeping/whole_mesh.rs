@@ -198,6 +198,8 @@ fn take_version(mesh: &mut Mesh, checkout: &Mesh, name: &ServiceName) {
             provides: deployed.provides,
             persist: deployed.persist,
             stopped: deployed.stopped,
+            is_private: deployed.is_private,
+            is_public: deployed.is_public,
             renamed_from: deployed.renamed_from,
             has_local_balancer: deployed.has_local_balancer,
             ..service.clone()

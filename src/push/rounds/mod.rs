@@ -1,5 +1,6 @@
 //! Rounds: finds the machines that are behind, sends them in batches, and records the outcomes.
 
+mod access;
 mod composition;
 mod early_builds;
 mod forecast;

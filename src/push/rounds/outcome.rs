@@ -159,6 +159,7 @@ impl Run<'_> {
     /// Notes the services that a send or a repair has applied, which a health test must cover.
     pub fn record_applied(&mut self, request: &SendRequest, applied: &Applied) {
         let (node, new) = (&request.target.node.name, &request.bundle.manifest);
+        self.record_access(request, applied);
         let mut names: BTreeSet<_> = applied.applied.iter().cloned().collect();
         // A dry run reports none.
         names.extend(

@@ -39,13 +39,14 @@ silent "is empty"
 at web tar -chC /var/lib/grid/bed/current/services/app/bindings broker | tar -xC "$B"
 amqp fill "$B/broker" jobs 8
 set_firewall true
-grid 0 push --all
-says "4369, 5672, 25672 (broker on one); set \`firewall = { brokers = true }\`"
+grid 4 push --all
+says "4369, 5672, 25672 (broker on one)"
+says "provides.public = false"
 expect "4369 5672 25672" open_ports stranger one
 set_firewall '{ brokers = true, confirmed = true }'
 grid 0 push --all
 expect "" open_ports stranger one
-seen "an existing broker stayed open, with a warning, until the setting closed it"
+seen "an existing broker stayed open, with exit 4, until the setting closed it"
 
 set_firewall true
 grid 0 assign broker two

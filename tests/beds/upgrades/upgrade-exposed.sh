@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# bed: a mesh that was deployed open and in clear loses no client, and a push exits with 4 until both keys are set
+# bed: a mesh that was deployed open and in clear loses no client, and a push exits with 4 until the keys are set
 # needs: root ip nsenter cgroup2 curl python3 /dev/net/tun bare
 # slow
 #
-# GRID_BASELINE=PROGRAM, which is b5e7444a, deploys the mesh without the keys. Otherwise both are false at first.
+# GRID_BASELINE=PROGRAM, which is 0.1.10 or 0.2.0, deploys the mesh first. The keys that a release has leave it open.
 # shellcheck disable=SC2016
 
 # The addresses count as public, so the whole bed runs in a network namespace of its own.
@@ -19,23 +19,33 @@ fi
 # shellcheck source=tests/beds/support/tunnels.sh
 . "$BEDS/support/tunnels.sh"
 BM_NET=198.51.100
+DIRECTORY=/var/lib/grid/shop/current/services/app
 
-encrypt="" firewall="" more=""
+encrypt="" firewall="" public="" private="" more=""
 declare_site() {
   cat >"$MESH/mesh.toml" <<END
 mesh = { name = "shop"${encrypt:+, encrypt = $encrypt} }
 defaults = { user = "root"${firewall:+, firewall = $firewall} }
 nodes = { data.address = "$(address data)", web.address = "$(address web)" }
-services.db = { node = "data", packages = ["postgresql"], provides.kind = "postgresql" }
-services.cache = { node = "data", packages = ["redis-server"], provides.kind = "redis" }
+services.db = { node = "data", packages = ["postgresql"], provides = { kind = "postgresql"${public:+, public = $public} } }
+services.cache = { node = "data", packages = ["redis-server"], provides = { kind = "redis"${public:+, public = $public} } }
 [services.app]
 node = "web"
 packages = ["gunicorn", "python3-psycopg2", "python3-redis"]
 consumes = ["db", "cache"]
-files = [{ path = "shop.py", source = "shop.py" }]
+user = "shop"
+${private:+private = $private}
+files = [{ path = "shop.py", source = "shop.py" }, { path = "static/page", content = "static\n" }]
 run.web = ["gunicorn", "shop"]
 check.http = "/"
 web = { domains = ["shop.example"], https = false, port = 8000 }
+[services.static]
+node = "web"
+packages = ["nginx"]
+units = ["nginx"]
+files = [
+  { path = "/etc/nginx/sites-enabled/default", content = "server { listen 8080; root $DIRECTORY/static; }" },
+]
 $more
 END
 }
@@ -53,6 +63,7 @@ start_visits() {
   rm -f "$B/stop"
   until [ -e "$B/stop" ]; do
     visit 2>&1 || :
+    get web :8080/page 2>&1 || :
     sleep 0.2
   done >"$B/visits" &
   visitor=$!
@@ -60,14 +71,14 @@ start_visits() {
 no_visit_failed() {
   touch "$B/stop"
   wait $visitor
-  expect "$(visit)" sort -u "$B/visits"
+  expect "$(visit)"$'\n'static sort -u "$B/visits"
 }
 shows_password() {
   : >"$B/capture"
   visit >/dev/null
   within 5 test -s "$B/capture"
   sleep 0.5
-  grep -aqF "$(at web cat /var/lib/grid/shop/current/services/app/bindings/cache/password)" "$B/capture"
+  grep -aqF "$(at web cat $DIRECTORY/bindings/cache/password)" "$B/capture"
 }
 survives_rollback_and_cut() { # STATUS
   sed -i s/first/second/ "$MESH/shop.py"
@@ -92,18 +103,31 @@ def application(environment, respond):
     respond("200 OK", [])
     return [b"first\n"]
 END
-if [ "${GRID_BASELINE-}" ]; then GRID=$GRID_BASELINE push 0; else encrypt=false firewall=false push 0; fi
+case $("${GRID_BASELINE:-true}" --version) in
+  "grid 0.1.10") GRID=$GRID_BASELINE push 0 ;;
+  "grid 0.2.0") GRID=$GRID_BASELINE encrypt=false firewall=false push 0 ;;
+  *) encrypt=false firewall=false private=false push 0 ;;
+esac
+processes() {
+  at web systemctl show --property MainPID grid.shop.app.web nginx
+  at data pgrep -o postgres
+  at data pgrep -o redis-server
+}
+before=$(processes)
 start_capture
 
 start_visits
 push 4
 says '`firewall = true`'
 says '`encrypt = true`'
+says '`provides.public = false`'
+says '`private = true`'
+expect "$before" processes
 expect "5432 6379 8000" open_ports
 shows_password || fail "the capture cannot see a password"
 no_visit_failed
 survives_rollback_and_cut 0
-seen "without the keys, the push named both and cut no client, and a rollback and a cut kept the site up"
+seen "without the keys, the push named them and cut no client, and a rollback and a cut kept the site up"
 
 encrypt=true
 more='[services.admin]
@@ -116,7 +140,7 @@ get web / -H 'Host: admin.example' >/dev/null
 seen "a new port was closed beside the open ones"
 
 at data sh -ec 'printf "#!/bin/sh\nexit 1\n" >/usr/local/sbin/nft && chmod +x /usr/local/sbin/nft'
-firewall=true
+firewall=true public=false
 survives_rollback_and_cut 4
 push 4
 says '`firewall = false`'
@@ -124,9 +148,12 @@ at data rm /usr/local/sbin/nft
 seen "a machine whose nftables failed stopped neither a rollback nor a cut"
 
 start_visits
+at web sh -ec 'usermod --append --groups shop www-data && systemctl reload nginx'
+private=true
 firewall='{ confirmed = true }' push 0
 push 0
+expect 750 at web stat -L -c %a $DIRECTORY
 no_visit_failed
 expect "" open_ports
 ! shows_password || fail "a password travels in clear"
-seen "with both keys, no request failed, no port answered, and the capture had no password"
+seen "with the keys, no request failed, nginx read a private directory through its group, no port answered, and the capture had no password"

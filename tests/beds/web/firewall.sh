@@ -13,7 +13,7 @@
 # shellcheck source=tests/beds/support/containers.sh
 . "$BEDS/support/containers.sh"
 
-firewall="" servers='"a"' balancers='"b"' database="" overlap=false more=""
+firewall="" servers='"a"' balancers='"b"' database="" overlap=false more="" public=""
 declare_site() {
   cat >"$MESH/mesh.toml" <<END
 [mesh]
@@ -38,7 +38,7 @@ consumes = ["db"]
 [services.db]
 node = "$database"
 packages = ["postgresql"]
-provides = { kind = "postgresql" }
+provides = { kind = "postgresql"${public:+, public = $public} }
 $more
 END
 }
@@ -110,6 +110,7 @@ one_application() {
   seen "the rules return after a reboot, after nftables.service and with a repair"
 
   callee
+  earlier_server
 
   firewall="{ allow = ['$BM_NET.201/30'] }" push 0
   connect_from b a "$BM_NET.200"
@@ -139,7 +140,7 @@ stopped = [${stopped:+"\"$stopped\""}]
 limits.check = "15s"
 END
   [ "${4:-}" = none ] || cat >>"$MESH/mesh.toml" <<END
-provides = { kind = "custom", port = ${provided:-7700} }
+provides = { kind = "custom", port = ${provided:-7700}${public:+, public = $public} }
 [services.caller]
 node = "a"
 consumes = ["search"]
@@ -177,14 +178,59 @@ callee() {
   expect "$(address a):7700" at a cat /srv/search
   expect ok call
   expect 22 scan a
-  expect "" at b nft list tables
-  seen "the caller follows a move"
+  expect "close 7700" at b sh -c 'grep -h "^close 7700" /etc/grid-firewall/*.rules'
+  seen "the caller follows a move, and the former port stays closed"
+
+  public=true push_callee 0 a ::
+  expect "22 7700" scan a
+  grid 0 status --probe --exit-code
+  silent "open to every network"
+  public=false push_callee 0 a ::
+  expect 22 scan a
+  seen "a callee opens and closes with its key"
 
   push_callee 0 a :: none
   within 30 is "22 7700" scan a
   grid 0 status --probe --exit-code
   says "note: a: \`firewall\` leaves these ports open to every network: 7700 (search);"
+  says "port = PORT, public = false }"
   seen "the port reopens without provides, and the probe names it"
+
+  push_callee 4 a ::
+  says "ports open to every network: 7700 (search on a)"
+  expect "22 7700" scan a
+  public=false push_callee 0 a ::
+  expect 22 scan a
+  seen "a port that was open before it was declared stays open, until the probe's advice is followed"
+}
+
+# The server was there before the mesh, and has a client that connects only at night.
+earlier_server() {
+  local process
+  at b sh -ec 'apt-get install -qq redis-server </dev/null >/dev/null 2>&1
+    sed -i "s/^bind .*/bind 0.0.0.0/; s/^protected-mode .*/protected-mode no/" /etc/redis/redis.conf
+    systemctl restart redis-server'
+  process=$(at b systemctl show --value --property MainPID redis-server)
+  push_cache() { # STATUS [KEY]
+    declare_site
+    printf '[services.cache]\nnode = "b"\npackages = ["redis-server"]\nlisten = false\nprovides = { kind = "redis"%s }\n' \
+      "${2:+, $2}" >>"$MESH/mesh.toml"
+    grid "$1" push --behind
+  }
+  for _ in first repeated; do
+    push_cache 4
+    says "port 6379 was open before this mesh came"
+    expect "22 80 443 6379" scan b
+  done
+  says "provides.public = true"
+  push_cache 0 "public = true"
+  expect "22 80 443 6379" scan b
+  firewall="{ confirmed = true }" push_cache 4
+  says "ports open to every network: 6379 (cache on b)"
+  firewall="{ confirmed = true }" push_cache 0 "public = false"
+  expect "22 80 443" scan b
+  expect "$process" at b systemctl show --value --property MainPID redis-server
+  seen "an earlier server kept its clients until its key was set"
 }
 
 refuses_strangers() { # PORT
@@ -294,13 +340,13 @@ growing() {
 is_shut_out() { ! connects "$1" "$(address "$2")" 5432; }
 
 # A second mesh with a consumer on c, and the server on a.
-push_second_mesh() { # LINE
+push_second_mesh() { # DEFAULTS [PROVIDES]
   mkdir -p "$B/second"
   cat >"$B/second/mesh.toml" <<END
 mesh.name = "second"
 defaults = { user = "root"$1 }
 nodes = { a.address = "$(address a)", c.address = "$(address c)" }
-services.db = { node = "a", packages = ["postgresql"], provides.kind = "postgresql" }
+services.db = { node = "a", packages = ["postgresql"], provides = { kind = "postgresql"${2-} } }
 [services.report]
 node = "c"
 consumes = ["db"]
@@ -311,10 +357,10 @@ END
 other_tables() { at a nft --stateless list ruleset 2>/dev/null | sed '/^table inet grid/,/^}/d'; }
 neighbours() {
   local tables network
-  database=a more='[services.cache]
+  database=a public=false more='[services.cache]
 node = "a"
 packages = ["redis-server"]
-provides.kind = "redis"'
+provides = { kind = "redis", public = false }'
   firewall=false push 0
   [[ $(scan a) == "22 5432 6379 "* ]] || fail "the ports are not open with firewall = false"
   allow_containers a
@@ -355,7 +401,7 @@ provides.kind = "redis"'
   is_shut_out c a || fail "c is admitted without a consumer"
   push_second_mesh ", firewall = false"
   all_closed "beside a mesh without a firewall"
-  push_second_mesh ", firewall = true"
+  push_second_mesh ", firewall = true" ", public = false"
   all_closed "beside a mesh with the key"
   push_second_mesh ", firewall = false"
   probes_are_healthy || fail "the second mesh has damaged the rules"

@@ -171,6 +171,7 @@ test_private_directory() {
   expect "750 755 750" modes
   reads daemon daemon
   ! reads nobody nogroup || fail "another user reads the uploads"
+  reads nobody daemon || fail "a member of the service's group cannot read the uploads"
   process=$(at edge systemctl show --value --property MainPID grid.shop.vault.web)
   cat >"$MESH/mesh.d/reader.toml" <<END
 [services.reader]
@@ -178,13 +179,17 @@ node = "edge"
 user = "nobody"
 test = ["ls", "$root/data/vault/uploads/"]
 END
+  grid 4 push --behind
+  says "if another user must, set \`private = false\` in [services.vault]"
+  edit vault "s/^user = .*/&\nprivate = false/"
   grid 0 push --behind
   expect "755 755 755" modes
   rm "$MESH/mesh.d/reader.toml"
+  edit vault "s/^private = false/private = true/"
   grid 0 push --behind
   expect "750 755 750" modes
   expect "$process" at edge systemctl show --value --property MainPID grid.shop.vault.web
-  seen "only its user reads a service's files, except while another service names their path"
+  seen "only its user and group read a service's files, and the advised key opened them without a restart"
 }
 
 test_open_paths() {

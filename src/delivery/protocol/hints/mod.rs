@@ -11,6 +11,7 @@ use crate::delivery::receipt::{FailedStep, StepKind};
 use crate::kinds::Provider;
 use crate::mesh::SITE_SERVICE;
 use crate::mesh::firewall::FIREWALL_SERVICE;
+use crate::state::release::Directories;
 use crate::state::steps::{DeployStep, Effect, SETUP};
 use crate::types::ServiceName;
 
@@ -43,6 +44,11 @@ pub(super) fn failure_hint(
             "put that `persist` line in {}; a database that {service} can recreate belongs in `caches` instead",
             table_of(service)
         )),
+        Some(service) if codes.contains(&ErrorCode::EarlierListener) => Some(format!(
+            "set `provides.public = true` in {} to keep the port open; or list those clients in `firewall.allow`, \
+             and set `provides.public = false`",
+            table_of(service)
+        )),
         Some(service) if codes.contains(&ErrorCode::HomePage) => Some(format!(
             "if {service} is only slow to warm up, raise `limits.check` in {}; `web.pages = []` turns this test off",
             table_of(service)
@@ -57,6 +63,22 @@ pub(super) fn failure_hint(
         }
         _ => machine_hint(step, codes, cause).map(str::to_owned),
     }
+}
+
+/// The hint for a command that was denied a path in a private directory.
+pub(super) fn private_directory_hint(closed: &Directories, output: &[String]) -> Option<String> {
+    let is_denied = |name: &&ServiceName| {
+        let paths = [format!("/services/{name}/"), format!("/data/{name}/")];
+        output.iter().any(|line| {
+            line.contains("Permission denied") && paths.iter().any(|path| line.contains(path))
+        })
+    };
+    let name = (closed.private.iter().chain(&closed.unchanged)).find(is_denied)?;
+    Some(format!(
+        "only the `user` of {name} and that user's group can read its directory; if another user must, set \
+         `private = false` in {}",
+        table_of(name)
+    ))
 }
 
 /// The hint for a route, the firewall or the tunnel, which have no table in the declaration.

@@ -38,11 +38,12 @@ pub(crate) const TOP: &[&str] = &[
     "defaults", "mesh", "nodes", "secrets", "services", "signals", "tags", "vars",
 ];
 /// The keys of `provides` that all kinds share.
-pub(crate) const PROVIDES: &[&str] = &["as", "host", "kind", "port", "via"];
+pub(crate) const PROVIDES: &[&str] = &["as", "host", "kind", "port", "public", "via"];
 /// The keys of `provides` that kinds with TLS support add.
 pub(crate) const TLS: &[&str] = &["ca", "tls"];
 /// [`PROVIDES`] and [`TLS`] together.
-pub(crate) const PROVIDES_WITH_TLS: &[&str] = &["as", "ca", "host", "kind", "port", "tls", "via"];
+pub(crate) const PROVIDES_WITH_TLS: &[&str] =
+    &["as", "ca", "host", "kind", "port", "public", "tls", "via"];
 /// The keys of a `consumes` entry that all kinds share.
 pub(crate) const CONSUMPTION: &[&str] = &["wait", "test_login"];
 
@@ -400,6 +401,9 @@ pub(crate) struct Service {
     /// The processes and schedules in `run` that must not run, like ["worker"]. A rollback keeps them stopped.
     #[serde(default)]
     pub stopped: Vec<ProcessName>,
+    /// Whether the service's directory and data are closed to all but `user` and that user's group. Default: true for a
+    /// new service whose processes all run as `user`. A deployed directory keeps its mode.
+    pub private: Option<bool>,
     /// The owner of the bindings and the default owner of the files, as `user` or `user:group`. By default, files that
     /// contain secrets are readable only by their owner and group.
     pub owner: Option<OwnerAndGroup>,
@@ -483,6 +487,9 @@ pub(crate) struct ProvidesCommon {
     pub host: Option<Host>,
     /// The port that consumers connect to. Default: the standard port of the provider kind.
     pub port: Option<Port>,
+    /// `true` leaves the provider's ports open to every network. `false` closes them to all but its consumers, also if
+    /// they were open before. Default: the firewall closes the ports that are new.
+    pub public: Option<bool>,
     /// The user that loads and checks the grant list. Default: the user that grid runs as on the machine.
     #[serde(rename = "as")]
     pub user: Option<User>,

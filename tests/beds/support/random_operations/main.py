@@ -19,8 +19,11 @@ from project import Project
 # The operations, keys and options that a release lacks. 0.1.2 has `assets`, but not for images.
 UNSUPPORTED = {
     "grid 0.1.2": {
-        "assets", "backup --all", "firewall", "lose-volume", "move", "private", "reinstall", "renamed_from", "verify",
+        "assets", "backup --all", "firewall", "lose-volume", "move", "private", "public", "reinstall", "renamed_from",
+        "verify",
     },
+    "grid 0.1.10": {"public"},
+    "grid 0.2.0": {"public"},
 }
 
 

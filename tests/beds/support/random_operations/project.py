@@ -61,7 +61,10 @@ class Project:
             defaults["firewall"] = mesh.firewall
         tables = [table("mesh", {"name": "bed"}), table("defaults", defaults), table("secrets.key", {"generate": 24})]
         tables += [table(f"nodes.{name}", {"address": address(host)}) for name, host in mesh.machines.items()]
-        tables.append(table("services.db", {"node": mesh.database, "packages": [package], "provides.kind": kind}))
+        server: Settings = {"node": mesh.database, "packages": [package], "provides.kind": kind}
+        if "public" not in self.unsupported:
+            server["provides.public"] = False
+        tables.append(table("services.db", server))
         for service in mesh.services:
             self.write_application(service, (defects or {}).get(service.name, "none"))
             if "image" in service.keys:
