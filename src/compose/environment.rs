@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use zeroize::Zeroizing;
 
-use crate::kinds::Binding;
+use crate::kinds::{Binding, Entry};
 use crate::types::ServiceName;
 
 /// The longest line that Docker reads, with its newline.
@@ -28,39 +28,50 @@ pub enum EnvironmentError {
     },
 }
 
-/// Renders the file, or returns `None` if no binding has a variable. A name shared by several bindings is written only
-/// with a provider prefix, as in `BROKER_AMQP_URL`.
-pub fn write(
+/// Each variable of `bindings`, with its provider and its name in the file. A name shared by several bindings gets a
+/// provider prefix, as in `BROKER_AMQP_URL`.
+pub(crate) fn variables(
     bindings: &BTreeMap<ServiceName, Binding>,
-) -> Result<Option<Zeroizing<String>>, EnvironmentError> {
+) -> Vec<(&ServiceName, &Entry, String)> {
     let mut count: BTreeMap<&str, usize> = BTreeMap::new();
     for entry in bindings.values().flat_map(|binding| &binding.env) {
         *count.entry(entry.name.as_str()).or_default() += 1;
     }
-    let mut lines: BTreeMap<String, (&ServiceName, Zeroizing<String>)> = BTreeMap::new();
+    let mut variables = Vec::new();
     for (provider, binding) in bindings {
         for entry in &binding.env {
-            let shared = count.get(entry.name.as_str()).is_some_and(|n| *n > 1);
-            let name = if shared {
+            let is_shared = count.get(entry.name.as_str()).is_some_and(|n| *n > 1);
+            let name = if is_shared {
                 prefixed(provider, &entry.name)
             } else {
                 entry.name.clone()
             };
-            let value = entry.value.expose();
-            if value.chars().any(char::is_control) {
-                return Err(EnvironmentError::ControlCharacter {
-                    name,
-                    provider: provider.clone(),
-                });
-            }
-            if let Some((other, _)) = lines.get(&name) {
-                return Err(EnvironmentError::Ambiguous {
-                    name,
-                    providers: Box::new(((*other).clone(), provider.clone())),
-                });
-            }
-            lines.insert(name, (provider, quote(value)));
+            variables.push((provider, entry, name));
         }
+    }
+    variables
+}
+
+/// Renders the file, or returns `None` if no binding has a variable.
+pub fn write(
+    bindings: &BTreeMap<ServiceName, Binding>,
+) -> Result<Option<Zeroizing<String>>, EnvironmentError> {
+    let mut lines: BTreeMap<String, (&ServiceName, Zeroizing<String>)> = BTreeMap::new();
+    for (provider, entry, name) in variables(bindings) {
+        let value = entry.value.expose();
+        if value.chars().any(char::is_control) {
+            return Err(EnvironmentError::ControlCharacter {
+                name,
+                provider: provider.clone(),
+            });
+        }
+        if let Some((other, _)) = lines.get(&name) {
+            return Err(EnvironmentError::Ambiguous {
+                name,
+                providers: Box::new(((*other).clone(), provider.clone())),
+            });
+        }
+        lines.insert(name, (provider, quote(value)));
     }
     if lines.is_empty() {
         return Ok(None);
@@ -149,7 +160,6 @@ pub(crate) fn escape(value: &str) -> Zeroizing<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kinds::Entry;
 
     fn binding(name: &str, value: &str) -> Binding {
         Binding {

@@ -311,6 +311,7 @@ impl Composer {
                     .cloned()
                     .collect();
             }
+            release.first_loads = super::rules::grants::first_loads(world, &release);
             release.default_ports = super::firewall::default_ports(world, declared, &release);
             release.rolled_back = self.rolled_back(world, node);
             release.versions = self.rendered_versions(world, node, outline);

@@ -334,8 +334,19 @@ fn binding(
     name: &ServiceName,
     consumer: &Service,
 ) -> Option<Result<kinds::Binding, KindError>> {
+    sample_binding(mesh, secret, mesh.services.get(name)?, consumer)
+}
+
+/// The binding of a first account with the password `secret`. Neither service need be in `mesh`.
+pub(crate) fn sample_binding(
+    mesh: &Mesh,
+    secret: &Secret,
+    provider: &Service,
+    consumer: &Service,
+) -> Option<Result<kinds::Binding, KindError>> {
+    let name = &provider.name;
     let consumption = consumer.consumes.get(name)?;
-    let provides = mesh.services.get(name)?.provides.as_ref()?;
+    let provides = provider.provides.as_ref()?;
     let endpoint = mesh.endpoint(name).unwrap_or_else(|| Endpoint {
         host: name.to_string(),
         port: provides.port,

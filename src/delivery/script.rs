@@ -81,6 +81,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/secrets.sh"),
     include_str!("receive/services.sh"),
     include_str!("receive/partial_load.sh"),
+    include_str!("receive/first_loads.sh"),
     include_str!("receive/overlap.sh"),
     include_str!("receive/holds.sh"),
     include_str!("receive/processes.sh"),

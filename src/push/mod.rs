@@ -100,6 +100,7 @@ use crate::mesh::{CheckoutState, Mesh};
 use crate::provision::certificate::CertificateError;
 use crate::store::{Store, StoreError};
 use crate::types::{Digest, Finding, NodeName, RandomSource, ServiceName};
+pub(crate) use accounts::adopted_secrets::adoptable_secrets;
 pub(crate) use conclusion::PushResult;
 pub(crate) use data::DataOptions;
 pub(crate) use data::persist::undelivered;

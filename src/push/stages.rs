@@ -8,8 +8,9 @@ use super::step::{Step, Steps, boxed};
 
 type Stage = fn(&Planner<'_>) -> Steps;
 
-/// Composition needs the places of data, the IDs of images and the reachable balancers. These are planned once.
+/// Composition needs the secrets, the places of data, the IDs of images and the reachable balancers. These are planned once.
 const PREPARATIONS: &[Stage] = &[
+    |planner| boxed(planner.adopt_secrets()),
     |planner| boxed(planner.resume_transfers()),
     |planner| boxed(planner.compare_relocated_disks()),
     |planner| boxed(planner.count_data_left_behind()),

@@ -102,6 +102,9 @@ pub(crate) struct HealthRecords {
     /// The Redis providers whose server had the accounts of another mesh, at their last load or check on a machine.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub shared_servers: BTreeSet<(ServiceName, NodeName)>,
+    /// Every provider that this store has loaded, on any server.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub loaded_providers: BTreeSet<ServiceName>,
     /// The mode of the directories of each service with a `user`. It is missing while no machine has reported it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub directories: BTreeMap<ServiceName, DirectoryMode>,

@@ -27,6 +27,8 @@ pub struct Release {
     pub(crate) server_ports: BTreeMap<ServiceName, u16>,
     /// For one send: the services whose files on the machine may have secrets that another store generated.
     pub(crate) foreign: Vec<ServiceName>,
+    /// For one send: the providers that this store has never loaded, and whose server may have another store's accounts.
+    pub(crate) first_loads: Vec<ServiceName>,
     pub(crate) directories: Directories,
     /// For one send: the machine closes these only if nothing else had opened them.
     pub default_ports: Vec<DefaultPort>,
@@ -88,6 +90,7 @@ impl Release {
             tested: Vec::new(),
             server_ports: BTreeMap::new(),
             foreign: Vec::new(),
+            first_loads: Vec::new(),
             directories: Directories::default(),
             default_ports: Vec::new(),
             rolled_back: Vec::new(),

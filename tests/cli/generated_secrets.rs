@@ -54,3 +54,38 @@ fn invalid_generate_settings_and_rotations_are_rejected() {
     bench.edit("env = 'TOKEN'", "");
     bench.grid(&["check"]).exits(3).prints("from 16 to 1024");
 }
+
+#[test]
+fn a_take_over_adopts_a_secret_that_its_store_has_never_delivered() {
+    let bench = one_service(
+        "env = { KEY = '{{ secrets.key }}', SALT = \"{{secrets['app-salt']}}\" }\n\
+         files = [{ path = 'copy', template = 'copy.j2' }]\n\
+         [secrets]\nkey.generate = 32\napp-salt.generate = 16",
+    );
+    bench.file("copy.j2", "{{ secrets.key }}");
+    let delivered =
+        || ["app.env", "copy"].map(|file| bench.read(&format!("m/current/services/app/{file}")));
+    bench.grid(&["push", "--all"]).exits(0);
+    let first = delivered();
+    std::fs::remove_dir_all(bench.path(".grid")).unwrap();
+
+    // This push mints other values before the fence refuses it.
+    assert_ne!(bench.grid(&["push", "--all"]).code(), 0);
+    let preview = bench
+        .grid(&["push", "--all", "--take-over", "--dry-run"])
+        .all();
+    assert!(
+        !preview.contains("would get this store's value"),
+        "{preview}"
+    );
+    let take_over = bench.grid(&["push", "--all", "--take-over", "-v"]).exits(0);
+    let output = take_over.prints("`grid rotate --secret app-salt`").all();
+    assert!(!output.contains(&first[1]), "{output}");
+    assert_eq!(delivered(), first);
+    bench.grid(&["status", "--exit-code"]).exits(0);
+
+    bench.grid(&["rotate", "--secret", "key"]).exits(0);
+    let output = bench.grid(&["push", "--all", "--take-over"]).exits(0).all();
+    assert!(!output.contains("adopted"), "{output}");
+    assert_ne!(delivered()[1], first[1]);
+}

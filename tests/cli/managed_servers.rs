@@ -1,4 +1,4 @@
-//! Environments with a server that no fence protects.
+//! Servers that no fence protects, and the connections to them.
 
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
@@ -147,7 +147,7 @@ fn a_first_load_through_a_client_is_refused() {
 fn a_recovery_does_not_load_an_inherited_server() {
     let bench = one_service(
         "env.A = 'a'\n[secrets.admin]\ncommand = ['echo', 'password']\n[services.db]\nnode = 'm'\n\
-         provides = { kind = 'postgresql', host = 'db.invalid', admin = { user = 'grid', secret = 'admin' }, \
+         provides = { kind = 'postgresql', host = 'db.invalid', tls = false, admin = { user = 'grid', secret = 'admin' }, \
          client = ['sh', '-c', 'touch LOADED; exit 1'] }",
     );
     bench.edit("LOADED", &bench.path("loaded").to_string_lossy());
@@ -165,7 +165,7 @@ fn a_recovery_does_not_load_an_inherited_server() {
 #[test]
 fn the_check_fails_only_if_the_server_is_inherited() {
     let bench = one_service(
-        "provides = { kind = 'postgresql', host = 'db.invalid', admin = { user = 'grid', secret = 'admin' } }\n[secrets.admin]\ncommand = ['echo', 'password']",
+        "provides = { kind = 'postgresql', host = 'db.invalid', tls = false, admin = { user = 'grid', secret = 'admin' } }\n[secrets.admin]\ncommand = ['echo', 'password']",
     );
     bench.file("env/staging.toml", "nodes.m.root = 's'");
     staging(&bench, &["check"]).exits(3).prints(REMEDY);
@@ -177,4 +177,131 @@ fn the_check_fails_only_if_the_server_is_inherited() {
         bench.file("env/staging.toml", separate);
         staging(&bench, &["check"]).exits(0);
     }
+}
+
+#[test]
+fn a_connection_to_a_managed_database_waits_until_tls_is_stated() {
+    const REFUSAL: &str = "would travel in clear to cache.invalid";
+    require!("root", "redis-server");
+    let redis = Redis::start();
+    let bench = one_service(&format!(
+        "consumes.db.test_login = false\nenv.A = 'first'\n[secrets]\nadmin.stored = true\n[services.db]\nnode = 'm'\n\
+         provides = {{ kind = 'redis', host = 'cache.invalid', port = {}, persist = false, \
+         admin = {{ user = 'default', secret = 'admin', host = '127.0.0.1' }} }}\n",
+        redis.port
+    ));
+    let push = || bench.grid(&["push", "--all"]);
+    bench
+        .grid_reading(PASSWORD.as_bytes(), &["secret", "set", "admin"])
+        .exits(0);
+    bench.grid(&["check"]).exits(3).prints(REFUSAL);
+    push()
+        .exits(4)
+        .prints("`provides.tls = false` to accept that");
+    assert!(!bench.path("m/current/services/app").exists());
+    bench.edit("persist = false", "tls = false, persist = false");
+    push().exits(0);
+
+    // As after an upgrade, the connection is deployed without the key.
+    bench.edit("tls = false, ", "");
+    bench.edit("'first'", "'second'");
+    let report = "[services.report]\nnode = 'm'\nconsumes.db.test_login = false\n";
+    bench.file("mesh.toml", &(bench.read("mesh.toml") + report));
+    push()
+        .exits(4)
+        .prints("of db travel in clear")
+        .prints("report is refused");
+    assert!(
+        bench
+            .read("m/current/services/app/app.env")
+            .contains("second")
+    );
+    assert!(!bench.path("m/current/services/report").exists());
+    bench.grid(&["rollback", "app", "--yes"]).exits(0);
+
+    bench.edit("cache.invalid", "other.invalid");
+    bench
+        .grid(&["push", "--keep-versions", "--network"])
+        .exits(4)
+        .prints("db is refused");
+    assert_eq!(
+        bench.read("m/current/services/app/bindings/db/host"),
+        "cache.invalid"
+    );
+}
+
+#[test]
+fn a_private_address_a_plain_name_and_an_own_server_need_no_tls() {
+    for (host, keys) in [
+        ("10.0.0.5", ""),
+        ("db", ""),
+        ("db.example", "packages = ['postgresql']"),
+    ] {
+        let provides = format!("{keys}\nprovides = {{ kind = 'postgresql', host = '{host}' }}");
+        one_service(&provides).grid(&["check"]).exits(0);
+    }
+    let public = one_service("provides = { kind = 'mysql', host = '198.51.100.7' }");
+    public
+        .grid(&["check"])
+        .exits(3)
+        .prints("provides.tls = true");
+}
+
+#[test]
+fn a_change_of_consumes_that_would_rename_a_variable_waits_for_the_printed_options() {
+    require!("root", "redis-server");
+    let servers = [Redis::start(), Redis::start()];
+    let mut declaration =
+        "consumes.main = {}\nenv.A = 'a'\n[secrets]\nadmin.stored = true\n".to_owned();
+    for (name, redis) in ["main", "second"].iter().zip(&servers) {
+        declaration += &format!(
+            "[services.{name}]\nnode = 'm'\nprovides = {{ kind = 'redis', host = '127.0.0.1', port = {}, \
+             persist = false, admin = {{ user = 'default', secret = 'admin' }} }}\n",
+            redis.port
+        );
+    }
+    let bench = one_service(&declaration);
+    bench
+        .grid_reading(PASSWORD.as_bytes(), &["secret", "set", "admin"])
+        .exits(0);
+    let variables = || bench.read("m/current/services/app/app.env");
+    let follow_advice = |provider: &str| {
+        let before = variables();
+        let output = bench.grid(&["push", "--all"]).exits(4).all();
+        assert_eq!(variables(), before);
+        let (start, _) = output.split_once(&format!("` for {provider} in")).unwrap();
+        let (_, option) = start.rsplit_once('`').unwrap();
+        bench.edit(
+            &format!("consumes.{provider} = {{}}"),
+            &format!("consumes.{provider} = {{ {option} }}"),
+        );
+        bench.grid(&["push", "--all"]).exits(0);
+        option.to_owned()
+    };
+    bench.grid(&["push", "--all"]).exits(0);
+    let first = variables();
+
+    bench.edit(
+        "consumes.main = {}",
+        "consumes.main = {}\nconsumes.second = {}",
+    );
+    bench.grid(&["plan"]).prints("REDIS_URL to MAIN_REDIS_URL");
+    let option = follow_advice("second");
+    assert!(
+        first
+            .lines()
+            .all(|line| variables().lines().any(|other| other == line))
+    );
+    assert!(variables().contains("SECOND_REDIS_URL="));
+
+    // The operator renames the variables, and then the other provider leaves.
+    bench.edit("consumes.main = {}", "consumes.main.env.OLD_URL = 'uri'");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit("consumes.main.env.OLD_URL = 'uri'", "consumes.main = {}");
+    bench.edit(&option, "");
+    bench.edit("consumes.second = {  }", "consumes.second = {}");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit("consumes.second = {}", "");
+    follow_advice("main");
+    assert!(variables().contains("MAIN_REDIS_URL=") && !variables().contains("SECOND"));
 }

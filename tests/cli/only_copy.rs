@@ -149,7 +149,8 @@ fn a_secret_in_the_output_of_a_build_is_named() {
 
 #[test]
 fn a_take_over_keeps_the_secrets_of_the_lost_store_and_a_rotation_does_not() {
-    let bench = one_service(KEY);
+    // A variable that is exactly the secret would be adopted.
+    let bench = one_service(&KEY.replace("'{{", "'base64:{{"));
     let holders = |text: &str| {
         bench
             .everything()

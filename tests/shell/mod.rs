@@ -171,6 +171,7 @@ fn record_probes(couriers: &Couriers, loaded: &Loaded, state: &State, target: &T
         Operation::Visit(&visit),
         Operation::ScheduledRuns,
         Operation::Listeners,
+        Operation::Variables(&["app/KEY"]),
         Operation::Tunnel(crate::delivery::traffic::tunnel::TunnelAction::OpenTrial(
             &peers,
         )),

@@ -9,8 +9,10 @@ pub(crate) use self::sharing::{is_sharing, shared_database};
 use crate::compose::World;
 use crate::compose::replacements::wants_of;
 use crate::kinds::Wants;
+use crate::kinds::is_built_in;
 use crate::mesh::Mesh;
 use crate::provision::State;
+use crate::state::manifest::Manifest;
 use crate::state::manifest::{Grant, Grants};
 use crate::types::ServiceName;
 
@@ -81,6 +83,20 @@ pub fn wanted(
         }
         None => None,
     }
+}
+
+/// The built-in providers of `release` that the store has never loaded. A recovery has none.
+pub(crate) fn first_loads(world: &World<'_>, release: &Manifest) -> Vec<ServiceName> {
+    let was_loaded = |name: &ServiceName| {
+        world.deployments.health.loaded_providers.contains(name)
+            || (world.fleet.values()).any(|machine| machine.admits(name).is_some())
+    };
+    let services = release.services.iter().filter(|(name, service)| {
+        (service.provides.as_ref()).is_some_and(|provider| is_built_in(provider.name()))
+            && !world.mesh.recorded.is_whole_mesh
+            && !was_loaded(name)
+    });
+    services.map(|(name, _)| name.clone()).collect()
 }
 
 #[cfg(test)]

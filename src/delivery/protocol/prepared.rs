@@ -199,6 +199,7 @@ impl<'a> PreparedSend<'a> {
                 tested: texts(&manifest.tested),
                 foreign: texts(&manifest.foreign),
                 private: texts(&manifest.directories.private),
+                first_loads: texts(manifest.first_loads.iter().filter(|_| !request.take_over)),
                 same_mode: texts(&manifest.directories.unchanged),
                 default_ports: texts(manifest.default_ports.iter().map(|port| {
                     if port.refuses_listener {

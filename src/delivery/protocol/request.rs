@@ -76,6 +76,8 @@ pub(super) struct SendFields {
     pub foreign: Vec<String>,
     /// The services whose directory and data are closed to other users.
     pub private: Vec<String>,
+    /// The providers whose load must fail if their server has the accounts of another store.
+    pub first_loads: Vec<String>,
     /// The services whose directory and data keep their mode.
     pub same_mode: Vec<String>,
     /// `PORT` or `PORT:SERVICE` for each [`DefaultPort`](crate::state::release::DefaultPort).
@@ -164,6 +166,7 @@ impl Request {
             ("tested", send.tested.join(" ")),
             ("foreign", send.foreign.join(" ")),
             ("private", send.private.join(" ")),
+            ("first_loads", send.first_loads.join(" ")),
             ("same_mode", send.same_mode.join(" ")),
             ("default_ports", send.default_ports.join("\n")),
             ("rolled_back", send.rolled_back.join(" ")),

@@ -76,6 +76,7 @@ has_long_line() {
 }
 forward_line() {
 	[ "$1" != grid-verified ] || { true >"$scratch/verified.$run_count"; return 0; }
+	[ "$1" != grid-unclaimed ] || { end_first_load; return 0; }
 	record_failed_account "$1"
 	record_down_unit "$1"
 	printf "out %s %.*s\n" "$svc" $max_line_bytes "$1"

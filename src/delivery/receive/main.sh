@@ -53,6 +53,7 @@
 #   setup/.listeners      "free PORT" if nothing listened to the network before `setup`; "found PORT" if something did,
 #                         so that the firewall leaves it open
 #   setup/.units/         the web servers and sockets that `setup` has installed
+#   setup/.NAME.first-load  the provider's server may have the accounts of another store
 #   setup/.NAME.redis     the admin passwords that the server may have
 #   setup/.NAME.former-ports  the ports of the Redis servers that may still have its accounts
 #   setup/.NAME.transfer  the unit and directory of a Redis server whose keys are being replaced

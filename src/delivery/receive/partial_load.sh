@@ -18,9 +18,11 @@ run_load() {
 	return $status
 }
 run_load_script() {
+	local load_input
+	select_load_input || return 1
 	[ ! -f "$scratch/reported" ] && ! is_partly_loaded || rm -f "$scratch/reported" "$scratch/failed.$svc"
 	announce load "$svc" "$svc_load_timeout"
-	run_script "$list_commands/load" "$svc_load_timeout" "$workdir" "$list" && return
+	run_script "$list_commands/load" "$svc_load_timeout" "$workdir" "$load_input" && end_first_load && return
 	# A provider that leaves has no later load to close the remaining accounts.
 	[ "$run_code" = exit-1 ] && [ -f "$scratch/reported" ] && [ "$list" != "$list_commands/empty" ] &&
 		mv -T "$scratch/reported" "$scratch/failed.$svc" || tolerate_if_frozen || fail load "$svc" "$run_error" "$run_code"

@@ -74,8 +74,9 @@ stage() {
 	select_changed_files
 	add_swaps || return 1
 	each_new_service close_accounts_early && check_claims || return 1
+	each_new_service mark_first_load && note_listeners || return 1
 	# Any service's packages may bring the server.
-	note_listeners && each_unfrozen_service mark_missing_server && each_unfrozen_service set_up_service || return 1
+	each_unfrozen_service mark_missing_server && each_unfrozen_service set_up_service || return 1
 	[ "$request_has_owners" = 0 ] || set_owners || return 1
 	announce verify - 0
 	add_attribute_drift "$staging"

@@ -90,7 +90,10 @@ was_attempted() {
 # A failed load may have opened some accounts, so closing them is attempted.
 close_new_accounts() {
 	local earlier="$failure_step"
-	if has "$loaded_providers" "$svc"; then
+	if is_first_load; then
+		# Any accounts are another store's.
+		return 0
+	elif has "$loaded_providers" "$svc"; then
 		close_accounts "$new"
 	elif was_attempted "$load_attempts" && ! close_accounts "$new"; then
 		note "$svc may still have open accounts: ${failure_text:-$run_error}"

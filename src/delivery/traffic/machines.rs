@@ -54,6 +54,8 @@ pub(crate) enum Operation<'a> {
     Listeners,
     Tunnel(TunnelAction<'a>),
     ScheduledRuns,
+    /// Prints these variables of the services' environment files, which may be secrets.
+    Variables(&'a [&'a str]),
 }
 
 impl Operation<'_> {
@@ -228,6 +230,7 @@ impl Machines for Couriers {
                 Some(action.invocation(state, &target.node.name))
             }
             Operation::ScheduledRuns => Some(super::runs::invocation(target)),
+            Operation::Variables(names) => Some(super::variables::invocation(names)),
             Operation::Reach => Some(Invocation::new(":", &[], LOGIN_TIMEOUT)),
             Operation::Firewall(arguments) => Some(super::firewall::invocation(arguments)),
             Operation::Connect(destinations) => connections::invocation(destinations, target),

@@ -8,6 +8,7 @@ pub(crate) mod health;
 pub(crate) mod listeners;
 pub(crate) mod runs;
 pub(crate) mod tunnel;
+pub(crate) mod variables;
 pub(crate) mod visit;
 
 mod machines;

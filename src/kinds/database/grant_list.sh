@@ -4,6 +4,14 @@ read -r header
 rows=$(awk '$0 == "end" { complete = 1; next } { print } END { exit !complete }') ||
 	fail "failed to read the grant list to its end"
 
+is_first_load=
+case $rows in *"#first-load") is_first_load=1 rows=$(printf %s "${rows%"#first-load"}") ;; esac
+# Precedes every change of a first load. $1 has the open accounts with the mark that are not as listed.
+refuse_other_store() {
+	[ -z "$1" ] || fail "this store has never loaded $mark, but its server has open accounts: $(printf %.400s "$1" | tr '\n' ' ')"
+	echo grid-unclaimed
+}
+
 # A load continues after an error that concerns only some accounts, and reports these errors last.
 # Each line is "USER MESSAGE". The user is "*" for every account, or "-" for none.
 failures=

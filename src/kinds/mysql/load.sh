@@ -241,6 +241,7 @@ read_settings "$@"
 	fail "the server on the default socket has port $(setting port), not $port; set \`client\` in \`provides\` to select a server"
 has_marks=$(setting marks) batch=250 server='the server' retry='' logged=$start
 make_plan "$@"
+[ -z "$is_first_load" ] || refuse_other_store "$(tagged other "$plan")"
 first_plan=$plan peer='' leave='' cut=''
 case $plan in *"cut "*) cut=$(tagged cut "$plan") ;; esac
 case $plan in *leave* | *peer*) leave=$(tagged leave "$plan") peer=$(tagged peer "$plan") ;; esac

@@ -5,6 +5,7 @@
 #   differs             the summary of the first statement
 #   closed, reduced     the accounts whose sessions must end
 #   cut                 the closed accounts that no rotation has replaced beforehand
+#   other               an open account with the mark that is not as listed
 #   heirs               a new generation has yet to inherit, by the rows of type "inherits"
 #   failed, note        see prelude.sh
 #   definers            a query for a note on the objects of the closed accounts
@@ -340,6 +341,8 @@ $1 == "mark" {
 { setting[$1] = $2 }
 
 END {
+	for (user in own_accounts)
+		if (user in credential && !locked[user] && !(user in hash && credential[user] == plugin " " hash[user])) print "other " user
 	find_generations()
 	plan_server()
 	plan_closing()

@@ -26,11 +26,21 @@ choose_template() {
 	[ "$(printf '%s\n' "$template_objects_sql" | "$@" -d template1 2>/dev/null)" != 0 ] || template=template0
 }
 
-# Sets $tasks to the output of accounts.sql. The list is sent as COPY data, which the server does not log.
-reconcile_accounts() {
-	tasks=$(printf '%s\n' "$settings_sql" "$session_sql" \
+# The list is sent as COPY data, which the server does not log.
+list_sql() {
+	printf '%s\n' \
 		'CREATE TEMP TABLE listed (login name, db name, access text, origin text, writer name, reader name, verifier text, extensions text);' \
-		"COPY listed FROM STDIN (DELIMITER ' ');" ${rows:+"$rows"} '\.' "$close_sql" "$accounts_sql" "$warnings_sql" '\echo end' |
+		"COPY listed FROM STDIN (DELIMITER ' ');" ${rows:+"$rows"} '\.'
+}
+examine_first_load() {
+	others=$(printf '%s\n' "$session_sql" "$(list_sql)" "SELECT 'other', rolname FROM marked WHERE purpose = 'login' AND rolcanlogin
+  AND (rolname, split_part(detail, '<', 1)) NOT IN (SELECT login, left(encode(sha256(convert_to(verifier, 'UTF8')), 'hex'), 16) FROM listed) ORDER BY 2;" | "$@") || exit
+	refuse_other_store "$(tagged other "$others")"
+}
+
+# Sets $tasks to the output of accounts.sql.
+reconcile_accounts() {
+	tasks=$(printf '%s\n' "$settings_sql" "$session_sql" "$(list_sql)" "$close_sql" "$accounts_sql" "$warnings_sql" '\echo end' |
 		"$@" -v template="$template" -v pooler="$pooler" -v require_tls="$require_tls" -v replicas="$replicas" -v dropping="$dropping" \
 			-v inherited="$inherited") || exit
 	case $tasks in *end) ;; *) fail "psql stopped before the last statement" ;; esac
@@ -109,6 +119,7 @@ reconcile_objects() {
 # A row ends with its extensions only if it has any.
 rows=$(printf '%s\n' "$rows" | awk 'NF { print $0 (NF == 7 ? " -" : "") }')
 probe "$@"
+[ -z "$is_first_load" ] || examine_first_load "$@"
 choose_template "$@"
 dropping=true created="" inherited=""
 [ "$mode" = check ] || [ -z "$replicas" ] || dropping=false

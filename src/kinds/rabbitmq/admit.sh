@@ -3,6 +3,7 @@
 # A generated prelude defines `mode`, `mark` (the ownership tag), `ctl` (runs rabbitmqctl) and `ctl_stdin`
 # (runs a rabbitmqctl command that reads standard input). erl_call.sh follows it.
 #
+# - If the list ends with "#first-load", the script fails without a change if a tagged user is not as listed.
 # - Users that left the list are deleted first, so that no other error can block a revocation. Only they lose
 #   their connections.
 # - The script then fails without another change if a listed user or vhost exists without the tag, or if a vhost
@@ -157,7 +158,7 @@ report_success() {
 # Generates the Erlang expression for `eval`, which prints messages and then a verdict.
 expression() {
 	cat <<EOF
-Mode = $mode, Mark = <<"$mark">>, Encoded = <<"$(emit "$list" | base64 | tr -d '\n')">>,
+Mode = $mode, IsFirst = $is_first_load, Mark = <<"$mark">>, Encoded = <<"$(emit "$list" | base64 | tr -d '\n')">>,
 EOF
 	cat <<'EOF'
 Say = fun ({Format, Args}) -> io:format("grid-says: " ++ Format ++ "~n", Args) end,
@@ -283,11 +284,21 @@ ReportIfEmpty = fun () ->
         [io:format("grid-other-node: ~ts~n", [Directory]) || Directory <- OtherNodes()]
     end
 end,
+Others = fun () ->
+    #{<<"users">> := Listed} = rabbit_json:decode(base64:decode(Encoded)),
+    Held = rabbit_json:decode(rabbit_json:encode(rabbit_definitions:list_users())),
+    Login = fun (User) -> {maps:get(<<"name">>, User), maps:get(<<"password_hash">>, User, none)} end,
+    [Name || {Name, _} <- [Login(User) || User <- Held, Ours(User)] -- lists:map(Login, Listed)]
+end,
 Verdict = try
-    case Lacking =:= [] andalso rabbit:is_running() of
+    case Lacking =:= [] andalso rabbit:is_running() andalso {running, [Name || IsFirst, Name <- Others()]} of
         false when Lacking =/= [] -> unsupported;
         false -> starting;
-        true ->
+        {running, [_ | _] = Names} ->
+            [Say({"~ts", [N]}) || N <- Names],
+            claimed;
+        {running, []} ->
+            IsFirst andalso io:format("grid-unclaimed~n"),
             catch ReportIfEmpty(),
             case Plan() of
                 {[], []} ->
@@ -331,7 +342,14 @@ report_empty() {
 	done
 }
 
-list=$(cat)
+# $1 has the tagged users that are not as listed.
+refuse_other_store() {
+	echo "this store has never loaded $mark, but its server has open accounts: $(emit "$1" | sed 10q | tr '\n' ' ')" >&2
+	exit 1
+}
+
+list=$(cat) is_first_load=false
+case $list in *"#first-load") list=$(emit "${list%"#first-load"}") is_first_load=true ;; esac
 
 if [ "${GRID_RABBITMQ:-}" != public ]; then
 	retry evaluate
@@ -339,7 +357,9 @@ if [ "${GRID_RABBITMQ:-}" != public ]; then
 	case $answer in
 	*grid-empty"$newline"*) report_empty "$(emit "$answer" | sed -n 's/^grid-other-node: //p')" ;;
 	esac
+	case $answer in *grid-unclaimed"$newline"*) echo grid-unclaimed ;; esac
 	case $verdict in
+	claimed) refuse_other_store "$says" ;;
 	done)
 		report_success "$says"
 		exit 0
@@ -530,6 +550,11 @@ retry ctl -q await_startup </dev/null
 [ "$status" -eq 0 ] || give_up
 want=$(emit "$list" | flatten)
 plan
+if "$is_first_load"; then
+	others=$(minus "$(records "$held" user 2 yes)" "$(records "$want" user 2)" | sed "s/$sep.*//")
+	[ -z "$others" ] || refuse_other_store "$others"
+	echo grid-unclaimed
+fi
 [ -z "$users" ] || [ "$(records "$held" user 1 yes)$(records "$held" vhost 1 yes)" ] || report_empty ''
 [ "$mode" = check ] || [ -z "$gone" ] || while IFS= read -r user; do
 	change delete_user "$user"

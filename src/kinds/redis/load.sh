@@ -117,4 +117,9 @@ case $info in
 *redis_version:[1-6].*) fail "the server is older than Redis 7, which introduced ACL selectors" ;;
 *role:slave*) [ "$replicas" ] || fail "the server is a read-only replica; set \`replicas = true\` in \`provides\` to load accounts into it" ;;
 esac
+if [ "$is_first_load" ]; then
+	read_users "$@"
+	others=$(printf '%s\n' "$rows" end "$users" | awk -v mark="$mark" -v step=others "$plan_awk") || fail "$others"
+	refuse_other_store "$others"
+fi
 

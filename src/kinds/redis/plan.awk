@@ -6,6 +6,7 @@
 #
 # The step "begin" prints the commands that write the reference user and close accounts, "accounts" prints the commands
 # for the listed accounts, and "check" fails on any difference. The last two also print "failed USER MESSAGE" lines.
+# The step "others" prints the open accounts with the mark that are not as listed.
 
 function fail(message) {
 	print message
@@ -94,6 +95,11 @@ $1 == "user" {
 }
 
 END {
+	if (step == "others") {
+		for (user in actual)
+			if (actual[user] ~ /^on / && !(user in hash && index(actual[user], "#" hash[user]))) print user
+		exit
+	}
 	if (mark in foreign && sets + marked) fail("account " mark " exists and was not created by " mark)
 	if (step == "begin") {
 		if (sets + marked) print set_user(mark, "off ~unsaved " tag)

@@ -67,6 +67,9 @@ pub struct Service {
     pub(crate) is_private: Option<bool>,
     /// The key `provides.public`.
     pub(crate) is_public: Option<bool>,
+    /// Whether `provides` has the key `tls`.
+    #[serde(default)]
+    pub(crate) states_tls: bool,
     pub(crate) gitignore_sources: Vec<GitignoreSource>,
     /// A declared service. Following these never leads to a cycle.
     pub follows: Option<ServiceName>,
@@ -140,6 +143,7 @@ impl Service {
             stopped: BTreeSet::new(),
             is_private: None,
             is_public: None,
+            states_tls: false,
             gitignore_sources: Vec::new(),
             follows: None,
             renamed_from: Vec::new(),

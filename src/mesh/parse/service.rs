@@ -354,6 +354,7 @@ fn provides(
         return;
     };
     draft.service.is_public = common.public;
+    draft.service.states_tls = table.get("tls").is_some();
     draft.service.provides = Some(Provides {
         provider,
         host: common.host.map(|host| host.0),

@@ -7,7 +7,7 @@ use crate::delivery::{
 };
 use crate::mesh::{Mesh, SecretSource};
 use crate::ops::text::short_list;
-use crate::push::DryRunDispatch;
+use crate::push::{DryRunDispatch, adoptable_secrets};
 use crate::state::sent::{Fleet, Machine};
 use crate::types::{Finding, FindingKind, NodeName};
 
@@ -52,8 +52,10 @@ impl<'a> TakeOverPreview<'a> {
                 short_list(unreached)
             ),
         );
+        let adopted = adoptable_secrets(mesh, self.fleet);
         for (secret, source) in &mesh.secrets {
             let (kind, changed) = match source {
+                _ if adopted.iter().any(|variable| variable.secret == *secret) => continue,
                 SecretSource::Generated(_) => ("generated", "created or rotated"),
                 SecretSource::Stored => ("stored", "set"),
                 _ => continue,

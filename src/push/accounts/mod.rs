@@ -1,5 +1,6 @@
 //! Accounts, secrets and site identities: mints them, and follows them to their providers.
 
+pub(super) mod adopted_secrets;
 mod identities;
 pub(super) mod jobs;
 mod load_reports;

@@ -251,6 +251,7 @@ fn take_settings(service: &mut Service, declared: &Service, state: &State, deplo
     {
         if is_managed && provides.host.is_some() && new.host.is_some() {
             (provides.port, provides.tls) = (new.port, new.tls);
+            service.states_tls = declared.states_tls;
             provides.ca.clone_from(&new.ca);
             provides.host.clone_from(&new.host);
         } else if service.nodes == declared.nodes {

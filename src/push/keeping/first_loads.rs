@@ -1,11 +1,23 @@
 //! Refuses an environment's first load of a server that another environment may use under the same mesh name.
+//!
+//! A first load also fails on the machine if it finds another store's accounts. That covers neither a custom provider,
+//! nor an environment that comes before the other one.
 
 use super::declared_faults::refusal;
 use super::refusals::{Effect, Refusal};
 use crate::compose::World;
 use crate::mesh::{Mesh, Provides, SecretSource, Service, faults};
 use crate::push::DeployOptions;
+use crate::push::stored_state::StoredState;
 use crate::types::{FindingKind, is_loopback};
+
+/// Remembers the providers of the deployed record, which forgets a removed one.
+pub(super) fn record(state: &mut StoredState<'_>) {
+    let services = state.record.entries().map(|entry| &entry.service);
+    let providers = services.filter(|service| service.provides.is_some());
+    let names: Vec<_> = providers.map(|service| service.name.clone()).collect();
+    state.edit_health(|health| health.loaded_providers.extend(names));
+}
 
 pub(super) fn refusals(world: &World<'_>, deploy: &DeployOptions) -> Vec<Refusal> {
     let mesh = world.mesh;

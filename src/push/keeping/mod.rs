@@ -15,11 +15,13 @@ mod frozen_versions;
 pub(crate) mod hotfixes;
 mod kept_service;
 mod left_out;
+mod managed_tls;
 mod open_directories;
 mod open_paths;
 mod open_ports;
 mod placement;
 pub(crate) mod refusals;
+mod renamed_variables;
 pub(super) mod report;
 mod restrictions;
 pub(crate) mod rollbacks;
@@ -158,6 +160,8 @@ impl<'a> Keeping<'a> {
             let mut holds = frozen_versions::refusals(&composer, mesh, state)?;
             holds.extend(rollbacks::refusals(&composer, mesh, state));
             holds.extend(deploy.working_copy.refusals(state, &state.record));
+            holds.extend(managed_tls::find(mesh, |name| state.record.entry(name)));
+            holds.extend(renamed_variables::find(mesh, &state.record));
             absent::record_exposures(&[mesh], state);
             let absent = Absent::find(mesh, false, state);
             let world = state.world(mesh);
@@ -168,6 +172,7 @@ impl<'a> Keeping<'a> {
             }
         }
         if deploy.scope.restarted().is_none() {
+            first_loads::record(state);
             open_directories::record(keeping.mesh(), state);
             open_ports::record(keeping.mesh(), state);
         }

@@ -32,6 +32,7 @@ pub(crate) fn of_declaration(mesh: &Mesh, sources: Arc<dyn Sources>) -> Vec<Refu
     [
         super::declared_faults::all(mesh),
         clear_text::find(&world, &absent),
+        super::managed_tls::find(mesh, |_| None),
         shared_redis::shared_queues(&world, &absent),
         document_root::find(&Composer::new(mesh, sources), &world),
         open_paths::find(&world, &absent),
@@ -83,7 +84,7 @@ impl Refusal {
     }
 }
 
-/// The refusals of a plain push. `holds` are those of freezes, rollbacks and hotfixes, which need more of the store than a rule has.
+/// The refusals of a plain push. `holds` are those that need more of the store than a rule has, such as freezes.
 pub(super) fn find(
     composer: &Composer,
     world: &World<'_>,

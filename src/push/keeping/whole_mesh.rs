@@ -8,7 +8,7 @@ use super::kept_service::{self, Course, KeptService};
 use super::refusals::{self, Effect};
 use super::secrets::reads_unreadable_secret;
 use super::selection::with_routes;
-use super::{Checkout, Keeping, Scope, connections, frozen_versions};
+use super::{Checkout, Keeping, Scope, connections, frozen_versions, managed_tls};
 use crate::compose::is_equivalent;
 use crate::mesh::{CheckoutState, Mesh, Service};
 use crate::push::stored_state::StoredState;
@@ -53,6 +53,7 @@ pub(super) fn keep_all(
             }
         }
     }
+    let clear = managed_tls::withhold_addresses(&mut mesh, &state.record, deploy.recovers);
     drop_dangling_names(&mut mesh);
     kept.retain(|name, _| !from_checkout.contains(name));
     kept_service::drop_unused_providers(&mut mesh, &kept, state);
@@ -76,6 +77,7 @@ pub(super) fn keep_all(
         if deploy.scope == Scope::keep_versions() && deploy.checkout == CheckoutState::Current {
             found.extend(frozen_versions::of_stopped(checkout, state));
         }
+        found.extend(clear);
         let absent = Absent::find(&mesh, deploy.recovers, state);
         found.extend(refusals::of_record(&state.world(&mesh), deploy, &absent));
         keeping.refusals = found;
@@ -200,6 +202,7 @@ fn take_version(mesh: &mut Mesh, checkout: &Mesh, name: &ServiceName) {
             stopped: deployed.stopped,
             is_private: deployed.is_private,
             is_public: deployed.is_public,
+            states_tls: deployed.states_tls,
             renamed_from: deployed.renamed_from,
             has_local_balancer: deployed.has_local_balancer,
             ..service.clone()

@@ -18,10 +18,13 @@
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/database/common.sh
 . "$BEDS/support/database/common.sh"
+# shellcheck source=tests/beds/support/database/other_store.sh
+. "$BEDS/support/database/other_store.sh"
 
 start
 create_operator
 create_stranger bed.taken.1
+other_store
 
 push
 put shop first 1

@@ -388,7 +388,7 @@ fn an_outside_account_that_a_service_has_already_keeps_working_with_a_warning() 
     let bench = crate::support::one_service(&format!(
         "consumes.db.wait = false\n[services.reports]\nnode = 'm'\n{CONSUMES}\n\
          [nodes.data]\ncourier = 'local'\nroot = 'data'\nhold = 'repair'\n\
-         [services.db]\nnode = 'data'\nprovides = {{ kind = 'postgresql', host = 'db.invalid' }}\n"
+         [services.db]\nnode = 'data'\nprovides = {{ kind = 'postgresql', host = 'db.invalid', tls = false }}\n"
     ));
     // The server is on hold, so each push sends to the consumers and ends incomplete.
     run(&bench, "push m").exits(4);

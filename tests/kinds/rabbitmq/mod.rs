@@ -128,6 +128,20 @@ fn a_list_is_added_rotated_revoked_and_emptied(bed: &Bed<'_>) {
         "users: 2 written, 0 deleted; vhosts: 1 created; permissions: 2 set, 0 cleared",
     );
     bed.loads(&[cast.first(), cast.other()], EXACTLY);
+    let [script, _] = load_and_check(&bed.broker.provider(), bed.owner());
+    let load_first =
+        |entries: &[Entry<'_>]| bed.run(&script, &(bed.list(entries) + "#first-load\n"));
+    let refusal = said(&load_first(&[cast.first()]));
+    let expected = format!("has open accounts: {}", user(bed, cast.other()));
+    assert!(
+        refusal.contains(&expected) && !refusal.contains("grid-unclaimed"),
+        "{refusal}"
+    );
+    let repeated = said(&load_first(&[cast.first(), cast.other()]));
+    assert!(
+        repeated.contains("grid-unclaimed") && repeated.contains(EXACTLY),
+        "{repeated}"
+    );
     bed.loads(
         &[cast.first(), cast.second()],
         "users: 1 written, 1 deleted; vhosts: 0 created; permissions: 1 set, 0 cleared",

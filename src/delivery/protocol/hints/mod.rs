@@ -246,6 +246,11 @@ fn output_hint(line: &str) -> Option<&'static str> {
         Some(
             "list the clients that must stay in `firewall = { allow = [\"…\"], confirmed = true }` for this machine",
         )
+    } else if line.starts_with("this store has never loaded ") {
+        Some(
+            "another store deploys this mesh: use that store, which `grid store migrate` can share, or give this copy \
+             another `mesh.name`; only if that store is lost, push with `--take-over`, which replaces the accounts",
+        )
     } else if line.contains("No space left on device") {
         Some(
             "a file system of the machine is full: free some space; `grid status --probe` shows where it is short",

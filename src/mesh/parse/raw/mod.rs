@@ -501,8 +501,9 @@ pub(crate) struct ProvidesCommon {
 /// The TLS settings in `provides`.
 #[derive(Debug, Deserialize, JsonSchema)]
 pub(crate) struct ProvidesTls {
-    /// Whether consumers connect over TLS; default: false. Changes the binding's URI and the default port. The
-    /// server's own TLS listener must be configured separately.
+    /// Whether consumers connect over TLS. Required for a managed database at a public address, and otherwise false by
+    /// default. Changes the binding's URI and the default port. The server's own TLS listener must be configured
+    /// separately.
     pub tls: Option<bool>,
     /// A PEM file of CA certificates, relative to the declaration, that consumers receive as the binding entry
     /// `certificates`. Requires `tls = true`.
