@@ -224,6 +224,8 @@ boot() {
   ip netns add "$netns"
   ip link add "$prefix$number" master "${prefix}0" up type veth peer name eth0 address "02:00:00:00:00:$number" netns "$netns"
   printf '%s\n' 'link set lo up' 'link set eth0 up' "address add $net.$number/24 dev eth0" | ip -n "$netns" -batch -
+  # systemd sets this itself where /proc/sys is writable. With the default of 10, a busy journal loses its messages.
+  ip netns exec "$netns" sh -c 'echo 512 >/proc/sys/net/unix/max_dgram_qlen'
   start
 }
 

@@ -30,29 +30,31 @@ kill_first_load() {
 #!/bin/sh
 [ ! -s $B/killed ] || exit
 input=\$(cat)
-printf '%s\n' "\$input" | $B/unwrapped/${client##*/} "\$@" || exit
-if printf '%s\n' "\$input" | grep -q '^CREATE USER\|SETUSER twin.site\|gexec'; then echo 1 >$B/killed && kill -KILL \$PPID \$\$; fi
+if printf '%s\n' "\$input" | grep -q '^CREATE USER\|SETUSER twin.site\|gexec'; then
+  printf '%s\n' "\$input" | $B/unwrapped/${client##*/} "\$@" >/dev/null
+  echo 1 >$B/killed && kill -KILL \$PPID \$\$
+fi
+printf '%s\n' "\$input" | $B/unwrapped/${client##*/} "\$@"
 END
   chmod 755 "$client"
   in_checkout production 4 push --all
-  says "db may still have open accounts"
   mv "$B"/unwrapped/* "$client"
 }
 
 other_store() {
   declare_checkout production twin twin
+  declare_checkout clone twin twin
   kill_first_load
+  in_checkout clone 4 push --all
+  says "has open accounts: twin.site.1"
   in_checkout production 0 push --all
   put production row 1
   seen "a first push that was killed during its load went on"
 
-  declare_checkout clone twin twin
-  for _ in first repeated; do
-    in_checkout clone 4 push --all
-    says "this store has never loaded grid.twin.db, but its server has open accounts: twin.site.1"
-    says "--take-over"
-    returns 1 get production row
-  done
+  in_checkout clone 4 push --all
+  says "this store has never loaded grid.twin.db, but its server has open accounts: twin.site.1"
+  says "--take-over"
+  returns 1 get production row
   declare_checkout clone trial trial
   in_checkout clone 0 push --all
   put clone row 2
@@ -73,17 +75,20 @@ other_store() {
 }
 
 same_store_elsewhere() {
-  local replica=$B/replica
+  local replica=$B/replica programs
+  programs=$(dirname "$(readlink "$SERVER/bin/psql")")
+  ln -s "$programs"/pg_{dump,restore} "$SERVER/bin/"
   in_checkout production 0 backup --all "$B/archives"
   rm -r "$B/roots/production"
   in_checkout production 0 push --all
   rm -r "$B/production/.grid" "$B/roots/production"
   in_checkout production 0 restore --all "$B/archives" --yes
   returns 1 get production row
+  rm "$SERVER"/bin/pg_*
 
   install -d -o postgres "$replica" "$replica/bin"
   cp -P "$SERVER/bin/psql" "$replica/bin/"
-  "${AS_POSTGRES[@]}" "$(dirname "$(readlink "$SERVER/bin/psql")")/pg_basebackup" -h "$SERVER" -p "$PORT" -D "$replica/data" -NR -c fast
+  "${AS_POSTGRES[@]}" "$programs/pg_basebackup" -h "$SERVER" -p "$PORT" -D "$replica/data" -NR -c fast
   postgresql_start "$replica" $((PORT + 1))
   postgresql_admin "$replica" -c 'SELECT pg_promote()' >/dev/null
   declare_checkout production twin twin "$(server_provides "$replica")"
