@@ -2,10 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use crate::compose::World;
+use crate::compose::replacements::wants_of;
 use crate::kinds::{Provider, RedisWants, Wants};
 use crate::mesh::{Loaded, Mesh, Node, Service};
 use crate::ops::text::short_list;
 use crate::state::sent::Fleet;
+use crate::store::State;
 use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 /// One warning for each provider or service with `persist` that the next push takes from a machine, or sends to a machine's new
@@ -70,12 +73,12 @@ fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<Finding> {
 }
 
 /// The consumers of Redis that lose sight of their keys: by another provider, database or prefix. No move carries those.
-pub(crate) fn keys_left(loaded: &Loaded, fleet: &Fleet) -> Vec<Finding> {
-    let mut warnings = BTreeSet::new();
+pub(crate) fn keys_left(loaded: &Loaded, state: &State) -> Vec<Finding> {
+    let (world, fleet, mut warnings) = (state.world(&loaded.mesh), &state.fleet, BTreeSet::new());
     for (name, held) in fleet.values().flat_map(|machine| machine.services()) {
         for (provider, bound) in &held.bindings {
             if let Wants::Redis(old) = &bound.wants {
-                let text = keys_left_by(loaded, name, provider, old);
+                let text = keys_left_by(&world, name, provider, old);
                 warnings.extend(text.map(|text| warning(&loaded.mesh, fleet, provider, text)));
             }
         }
@@ -84,12 +87,12 @@ pub(crate) fn keys_left(loaded: &Loaded, fleet: &Fleet) -> Vec<Finding> {
 }
 
 fn keys_left_by(
-    loaded: &Loaded,
+    world: &World<'_>,
     old_name: &ServiceName,
     provider: &ServiceName,
     old: &RedisWants,
 ) -> Option<String> {
-    let mesh = &loaded.mesh;
+    let mesh = world.mesh;
     let is_successor = |service: &&Service| service.renamed_from.contains(old_name);
     let service = mesh
         .services
@@ -100,7 +103,7 @@ fn keys_left_by(
     let Some(Wants::Redis(new)) = service
         .consumes
         .get(provider)
-        .map(|consumption| &consumption.wants)
+        .map(|consumption| wants_of(world, service, provider, &consumption.wants))
     else {
         return Some(format!(
             "{start} in {provider}, which it no longer consumes"

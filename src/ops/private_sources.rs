@@ -2,6 +2,7 @@
 //!
 //! The local mode is not copied, because digests would then depend on the checkout's umask.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use camino::Utf8Path;
@@ -13,8 +14,9 @@ use crate::compose::render::private_directories::is_private;
 use crate::compose::sources::Sources;
 use crate::mesh::{FileContent, FileDeclaration, FilePath, Loaded, Service};
 use crate::push::refusals::{Effect, Refusal};
-use crate::types::FindingKind;
+use crate::state::health::DirectoryMode;
 use crate::types::shell::quote;
+use crate::types::{Digest, FindingKind};
 
 /// A source without a `mode`, and the reason that other users cannot read it in the checkout.
 struct PrivateSource<'a> {
@@ -34,10 +36,12 @@ pub(super) fn is_reachable(is_in_private_service: bool, file: &FileDeclaration) 
     !is_in_private_service || matches!(file.path, FilePath::Absolute(_))
 }
 
+/// A take-over holds nothing back, because its store cannot tell what is deployed.
 pub(crate) fn refusals(
     (directory, loaded): (&Utf8Path, &Loaded),
     sources: &dyn Sources,
     world: &World<'_>,
+    takes_over: bool,
 ) -> Vec<Refusal> {
     if !has_telling_modes(directory, loaded) {
         return Vec::new();
@@ -58,8 +62,11 @@ pub(crate) fn refusals(
                 });
             }
         }
-        let (deployed, new): (Vec<_>, Vec<_>) =
-            (found.into_iter()).partition(|source| source.is_deployed(service, sources, world));
+        let readable = LazyCell::new(|| readable_contents(service, world));
+        let (deployed, new): (Vec<_>, Vec<_>) = found.into_iter().partition(|source| {
+            takes_over
+                || (sources.file(source.path)).is_ok_and(|file| readable.contains(&file.digest))
+        });
         refusals.extend(refusal(loaded, service, &new, Effect::KeepsVersion));
         refusals.extend(refusal(loaded, service, &deployed, Effect::Delivers));
     }
@@ -76,7 +83,20 @@ pub(crate) fn of_declaration(
         declaration,
         sources,
         &World::new(&declaration.1.mesh, &provisions, &fleet),
+        false,
     )
+}
+
+/// The contents of the world-readable files that the machines have of `service`.
+fn readable_contents(service: &Service, world: &World<'_>) -> BTreeSet<Digest> {
+    let machines = world.fleet.values();
+    let held = machines.filter_map(|machine| machine.holds(&service.name));
+    let files = held.flat_map(|held| held.files.iter());
+    let mode = world.deployments.health.directories.get(&service.name);
+    let is_closed = mode.is_some_and(|mode| *mode != DirectoryMode::Open);
+    let readable =
+        files.filter(|file| file.mode & 0o004 != 0 && (file.install.is_some() || !is_closed));
+    readable.map(|file| file.sha256).collect()
 }
 
 fn refusal(
@@ -113,35 +133,52 @@ fn refusal(
 }
 
 impl PrivateSource<'_> {
-    /// Whether a machine has this content in a world-readable file of the service already.
-    fn is_deployed(&self, service: &Service, sources: &dyn Sources, world: &World<'_>) -> bool {
-        let digest = sources.file(self.path).ok().map(|file| file.digest);
-        let machines = world.fleet.values();
-        let held = machines.filter_map(|machine| machine.holds(&service.name));
-        held.flat_map(|held| held.files.iter())
-            .any(|file| Some(file.sha256) == digest && file.mode & 0o004 != 0)
-    }
-
-    /// The edit of `files` that keeps this file private on the machines.
+    /// The edit of `files` that keeps this file, or its private directory, private on the machines.
     fn private_entry(&self, loaded: &Loaded, service: &Service) -> String {
-        let destination = self.file.path.text();
+        let (private, is_directory) = (
+            without_dot(&self.restriction.path),
+            self.restriction.path != self.path,
+        );
+        // In a directory, the `mode` adds the execute bits by itself.
+        let is_program = !is_directory && self.restriction.mode & 0o100 != 0;
+        let mode = format!("mode = \"{}\"", if is_program { "0700" } else { "0600" });
+
         let directories = loaded.source_directories.get(&service.name).into_iter();
-        let inside = directories.flatten().find_map(|directory| {
-            let relative = Utf8Path::new(destination)
-                .strip_prefix(&directory.destination)
-                .ok()?;
-            (loaded.directory_files.contains(self.path) && self.path.ends_with(relative))
-                .then_some((&directory.path, relative))
+        let around = directories.flatten().find(|directory| {
+            let relative =
+                without_dot(self.path).strip_prefix(without_dot(Utf8Path::new(&directory.path)));
+            loaded.directory_files.contains(self.path)
+                && relative.is_ok_and(|relative| {
+                    directory.destination.join(relative) == self.file.path.text()
+                })
         });
-        let Some((directory, relative)) = inside else {
-            return format!("give the entry of {} `mode = \"0600\"`", self.path);
+        let Some(around) = around else {
+            return format!("give the entry of {} `{mode}`", self.path);
         };
-        let [pattern, destination, source] =
-            [&format!("/{relative}"), destination, self.path.as_str()]
-                .map(|text| toml::Value::from(text).to_string());
+        let relative = private.strip_prefix(without_dot(Utf8Path::new(&around.path)));
+        let Some(relative) = relative.ok().filter(|path| !path.as_str().is_empty()) else {
+            return format!("give the entry of {} `{mode}`", around.path);
+        };
+        let mut pattern = "/".to_owned();
+        for character in relative.as_str().chars() {
+            pattern.extend("*?[]{}\\".contains(character).then_some('\\'));
+            pattern.push(character);
+        }
+        let source = format!("{private}{}", if is_directory { "/" } else { "" });
+        let [pattern, destination, source] = [
+            pattern,
+            around.destination.join(relative).into_string(),
+            source,
+        ]
+        .map(|text| toml::Value::from(text).to_string());
         format!(
-            "add {pattern} to `exclude` of the source {directory}, and add the entry \
-             `{{ path = {destination}, source = {source}, mode = \"0600\" }}`"
+            "add {pattern} to `exclude` of the source {}, and add the entry \
+             `{{ path = {destination}, source = {source}, {mode} }}`",
+            around.path
         )
     }
+}
+
+fn without_dot(path: &Utf8Path) -> &Utf8Path {
+    path.strip_prefix(".").unwrap_or(path)
 }

@@ -330,6 +330,7 @@ pub(crate) fn push_with_hooks(
     let checkout = keeping::Checkout {
         mesh,
         deploy: &inputs.deploy,
+        takes_over: options.take_over,
         composer: &inputs.composer,
         sources: &inputs.sources,
         note: &|finding| inputs.note_once(finding),

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::accounts::adopted_secrets::confirm_delivered;
 use super::batch::Send;
 use super::conclusion::{PushResult, conclude};
 use super::failures::fence_owner::fence_owner;
@@ -121,6 +122,9 @@ impl Run<'_> {
         self.minter().prune_identities()?;
         versions::record_versions(self.inputs, &mut self.state, &self.progress.sent)?;
         self.complete_record()?;
+        if !self.inputs.deploy.works_from_record() {
+            confirm_delivered(self.inputs.mesh, &mut self.state);
+        }
         let services = self.end_isolation(|planner| planner.schedule().schedule)?;
         let mut result = conclude(self.inputs, &self.state, &self.progress, &left, services);
         number_rollbacks(&mut result.report.rollouts, || self.state.catalog())?;

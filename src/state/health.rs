@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::mesh::Mesh;
-use crate::types::{Digest, NodeName, ServiceName};
+use crate::types::{Digest, NodeName, SecretName, ServiceName};
 
 /// A machine's failed checks, each with the number of the push that last found it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -102,6 +102,9 @@ pub(crate) struct HealthRecords {
     /// The Redis providers whose server had the accounts of another mesh, at their last load or check on a machine.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub shared_servers: BTreeSet<(ServiceName, NodeName)>,
+    /// The digest of each minted secret that has yet to reach all its readers. A take-over may still adopt theirs.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub provisional_secrets: BTreeMap<SecretName, Digest>,
     /// Every provider that this store has loaded, on any server.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub loaded_providers: BTreeSet<ServiceName>,

@@ -7,7 +7,9 @@ use std::sync::{Arc, OnceLock};
 use super::manifest::{Manifest, is_default_mode};
 use super::masks::Masks;
 use super::version::Version;
+use crate::mesh::Provides;
 use crate::mesh::{FileContent, FilePath, Mesh};
+use crate::types::is_loopback;
 use crate::types::{AbsolutePath, Digest, ReleasePath, ServiceName};
 
 /// An immutable manifest and its digest. Dereferences to the manifest.
@@ -23,7 +25,7 @@ pub struct Release {
     migrations: BTreeMap<ServiceName, u64>,
     /// For one send: the services with a `test` of their own.
     pub(crate) tested: Vec<ServiceName>,
-    /// For one send: the port at which each provider's load reaches its server.
+    /// For one send: the port at which each provider's load reaches a server on its own machine.
     pub(crate) server_ports: BTreeMap<ServiceName, u16>,
     /// For one send: the services whose files on the machine may have secrets that another store generated.
     pub(crate) foreign: Vec<ServiceName>,
@@ -61,8 +63,19 @@ pub struct DefaultPort {
     pub number: u16,
     /// The service that declares it.
     pub service: ServiceName,
-    /// Whether an earlier listener on the port stops the service. Otherwise the port only stays open.
-    pub refuses_listener: bool,
+    /// The result if something listens to the network there before `setup`.
+    pub on_listener: OnListener,
+}
+
+/// The consequence of a listener on a [`DefaultPort`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OnListener {
+    /// The port's service is not delivered.
+    Refuses,
+    /// The port stays open.
+    StaysOpen,
+    /// None, because an earlier release has closed the port. Only a listener that the machine noted then keeps it open.
+    Closes,
 }
 
 /// For one send: the services whose home page must not break, and the script that requests those pages.
@@ -70,6 +83,14 @@ pub struct DefaultPort {
 pub(crate) struct HomePageTests {
     pub services: Vec<ServiceName>,
     pub script: String,
+}
+
+/// Whether the load is known to connect to the machine with the address `own`.
+fn is_loaded_locally(provides: &Provides, own: Option<&str>) -> bool {
+    let (has_client, admin_host) = provides.provider.client_and_admin_host();
+    let has_admin = provides.provider.kind().admin_secret().is_some();
+    let host = admin_host.or(provides.host.as_deref().filter(|_| has_admin));
+    !has_client && host.is_none_or(|host| is_loopback(host) || Some(host) == own)
 }
 
 impl Release {
@@ -129,7 +150,12 @@ impl Release {
         for service in services {
             self.tested
                 .extend(service.test.as_ref().map(|_| service.name.clone()));
-            if let Some(provides) = &service.provides {
+            let own = mesh.nodes.get(&self.manifest.node).map(|node| node.host());
+            if let Some(provides) = service
+                .provides
+                .as_ref()
+                .filter(|provides| is_loaded_locally(provides, own))
+            {
                 let port = provides.provider.admin_port().unwrap_or(provides.port);
                 self.server_ports.insert(service.name.clone(), port);
             }

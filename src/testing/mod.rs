@@ -154,7 +154,7 @@ pub mod site {
 }
 
 pub mod state {
-    pub use crate::state::release::Release;
+    pub use crate::state::release::{OnListener, Release};
     pub mod bundle {
         pub use crate::state::bundle::{Bundle, Content};
     }

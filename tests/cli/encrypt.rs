@@ -275,7 +275,7 @@ fn a_provider_at_another_host_is_named_as_not_covered() {
     let bench = declare("encrypt = true");
     bench.edit(
         "provides.kind",
-        "provides.host = 'db.example'\nprovides.kind",
+        "provides.host = 'db.example'\nprovides.tls = false\nprovides.kind",
     );
     bench
         .grid(&["check"])

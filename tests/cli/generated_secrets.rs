@@ -1,6 +1,6 @@
 //! Secrets declared with `generate`.
 
-use crate::support::one_service;
+use crate::support::{Bench, one_service};
 
 #[test]
 fn a_secret_is_minted_once_and_changes_only_by_rotation() {
@@ -74,13 +74,13 @@ fn a_take_over_adopts_a_secret_that_its_store_has_never_delivered() {
     let preview = bench
         .grid(&["push", "--all", "--take-over", "--dry-run"])
         .all();
-    assert!(
-        !preview.contains("would get this store's value"),
-        "{preview}"
-    );
+    assert!(preview.contains("unless a machine has it"), "{preview}");
     let take_over = bench.grid(&["push", "--all", "--take-over", "-v"]).exits(0);
     let output = take_over.prints("`grid rotate --secret app-salt`").all();
-    assert!(!output.contains(&first[1]), "{output}");
+    assert!(
+        !output.contains(&first[1]) && !output.contains("this store's value"),
+        "{output}"
+    );
     assert_eq!(delivered(), first);
     bench.grid(&["status", "--exit-code"]).exits(0);
 
@@ -88,4 +88,69 @@ fn a_take_over_adopts_a_secret_that_its_store_has_never_delivered() {
     let output = bench.grid(&["push", "--all", "--take-over"]).exits(0).all();
     assert!(!output.contains("adopted"), "{output}");
     assert_ne!(delivered()[1], first[1]);
+}
+
+const KEY: &str = "env.KEY = '{{ secrets.key }}'\n[secrets]\nkey.generate = 32\n";
+
+fn key_on(bench: &Bench, root: &str) -> String {
+    bench.read(&format!("{root}/current/services/app/app.env"))
+}
+
+#[test]
+fn a_take_over_adopts_neither_a_literal_nor_from_its_own_release_nor_after_a_rotation() {
+    for (earlier, loses_store, rotates) in [
+        ("'changeme'", true, false),
+        ("'{{ secrets.old }}'", false, false),
+        ("'{{ secrets.old }}'", true, true),
+    ] {
+        let bench = one_service(&format!(
+            "env.KEY = {earlier}\n[secrets]\nold.generate = 32\n"
+        ));
+        bench.grid(&["push", "--all"]).exits(0);
+        let before = key_on(&bench, "m");
+        bench.edit(earlier, "'{{ secrets.key }}'");
+        bench.edit("old.generate", "key.generate");
+        if loses_store {
+            std::fs::remove_dir_all(bench.path(".grid")).unwrap();
+        }
+        if rotates {
+            bench.grid(&["push", "--all"]).exits(8);
+            bench.grid(&["rotate", "--secret", "key"]).exits(0);
+        }
+        bench.grid(&["push", "--all", "--take-over"]).exits(0);
+        assert_ne!(key_on(&bench, "m"), before, "{earlier}");
+    }
+}
+
+#[test]
+fn a_secret_is_adopted_until_it_has_reached_all_its_readers() {
+    let bench = one_service(&format!("{KEY}[nodes.n]\ncourier = 'local'\nroot = 'n'\n"));
+    bench.edit("node = 'm'", "nodes = ['m', 'n']");
+    bench.grid(&["push", "--all"]).exits(0);
+    let first = key_on(&bench, "n");
+    for lost in [".grid", "m"] {
+        std::fs::remove_dir_all(bench.path(lost)).unwrap();
+    }
+    bench.grid(&["push", "--all"]).exits(8);
+    bench.grid(&["push", "--all", "--take-over"]).exits(0);
+    assert_eq!(
+        [key_on(&bench, "m"), key_on(&bench, "n")],
+        [first.clone(), first]
+    );
+
+    // A machine that another store has deployed joins a running mesh.
+    let running = one_service(KEY);
+    running.grid(&["push", "--all"]).exits(0);
+    let own = key_on(&running, "m");
+    let joined = format!(
+        "[nodes.n]\ncourier = 'local'\nroot = {:?}\n",
+        bench.path("n")
+    );
+    running.file("mesh.toml", &(running.read("mesh.toml") + &joined));
+    running.edit("node = 'm'", "nodes = ['m', 'n']");
+    running.grid(&["push", "n", "--take-over"]).exits(0);
+    assert_eq!(
+        [key_on(&running, "m"), key_on(&bench, "n")],
+        [own.clone(), own]
+    );
 }

@@ -304,4 +304,73 @@ fn a_change_of_consumes_that_would_rename_a_variable_waits_for_the_printed_optio
     bench.edit("consumes.second = {}", "");
     follow_advice("main");
     assert!(variables().contains("MAIN_REDIS_URL=") && !variables().contains("SECOND"));
+
+    bench.edit(
+        "consumes.main = {",
+        "consumes.second = {}\nconsumes.main = {}\n#",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit(
+        "consumes.second = {}\nconsumes.main = {}",
+        "consumes.main.env.REDIS_URL = 'uri'",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    assert!(
+        !variables().contains("MAIN"),
+        "a stated name was not accepted"
+    );
+}
+
+/// `app` consumes the managed Redis `db`.
+fn with_redis(redis: &Redis, keys: &str) -> Bench {
+    let bench = one_service(&format!(
+        "consumes = ['db']\n{keys}\n[secrets]\nadmin.command = ['echo', '{PASSWORD}']\n[services.db]\nnode = 'm'\n\
+         provides = {{ kind = 'redis', host = '127.0.0.1', port = {}, persist = false, \
+         admin = {{ user = 'default', secret = 'admin' }} }}\n",
+        redis.port
+    ));
+    bench.grid(&["push", "--all"]).exits(0);
+    bench
+}
+
+#[test]
+fn a_fenced_push_does_not_count_as_a_load() {
+    require!("root", "redis-server");
+    let redis = Redis::start();
+    let bench = with_redis(&redis, "");
+    std::fs::remove_dir_all(bench.path(".grid")).unwrap();
+    bench.grid(&["push", "--all"]).exits(8);
+    bench.edit("root = 'm'", "root = 'test'");
+    for _ in 0..2 {
+        let push = bench.grid(&["push", "--all"]);
+        push.exits(4).prints("this store has never loaded");
+        assert!(logs_in(&bench, "m"));
+    }
+}
+
+#[test]
+fn a_new_service_with_a_former_name_does_not_get_the_inherited_prefix() {
+    require!("root", "redis-server");
+    let redis = Redis::start();
+    let bench = with_redis(&redis, "");
+    let prefix = |name: &str| bench.read(&format!("m/current/services/{name}/bindings/db/prefix"));
+    let inherited = prefix("app");
+    bench.edit("[services.app]", "[services.shop]\nrenamed_from = 'app'");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit("renamed_from = 'app'", "");
+    let output = bench.grid(&["push", "--all"]).exits(0).all();
+    assert!(!output.contains("stay behind"), "{output}");
+
+    let new = "[services.app]\nnode = 'm'\nconsumes.db = {}\n";
+    bench.file("mesh.toml", &(bench.read("mesh.toml") + new));
+    bench
+        .grid(&["push", "--all"])
+        .exits(4)
+        .prints("set `prefix` in `consumes.db` of app");
+    bench.edit("consumes.db = {}", "consumes.db.prefix = 'new:'");
+    bench.grid(&["push", "--all"]).exits(0);
+    assert_eq!(
+        [prefix("shop"), prefix("app")],
+        [inherited, "new:".to_owned()]
+    );
 }

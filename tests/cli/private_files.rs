@@ -62,6 +62,47 @@ fn a_private_source_waits_until_either_printed_remedy_is_applied() {
 }
 
 #[test]
+fn the_printed_entry_works_for_a_project_a_program_a_pattern_and_a_directory() {
+    for (private, mode, file, expected) in [
+        ("code/[id].key", 0o600, "code/[id].key", 0o600),
+        ("code/run", 0o700, "code/run", 0o700),
+        ("code/conf", 0o700, "code/conf/second", 0o600),
+    ] {
+        let bench = with_key("{ path = '.', source = '.', exclude = ['/m'] }");
+        bench.file(file, "private");
+        set_mode(&bench, private, mode);
+        let output = bench.grid(&["push", "m"]).exits(4).all();
+        let between = |start: &str, end: &str| {
+            let (_, rest) = output.split_once(start).unwrap();
+            rest.split_once(end).unwrap().0
+        };
+        let (pattern, entry) = (
+            between("add ", " to `exclude`"),
+            between("the entry `", "`"),
+        );
+        bench.edit("'/m'] }", &format!("'/m', {pattern}] }}, {entry}"));
+        bench.grid(&["push", "m"]).exits(0);
+        assert_eq!(
+            mode_of(&bench, &format!("m/current/services/app/{file}")),
+            expected
+        );
+    }
+}
+
+#[test]
+fn a_private_source_blocks_no_take_over() {
+    let bench = with_key("{ path = 'main', source = 'code/main' }");
+    bench.grid(&["push", "m"]).exits(0);
+    set_mode(&bench, "code/main", 0o600);
+    fs::remove_dir_all(bench.path(".grid")).unwrap();
+    bench
+        .grid(&["push", "m", "--take-over"])
+        .exits(4)
+        .prints("code/main (mode 0600)");
+    bench.grid(&["status", "--exit-code"]).exits(0);
+}
+
+#[test]
 fn a_deployed_private_source_stays_and_its_new_content_waits() {
     let bench = with_key(
         "{ path = 'key', source = 'code/conf/tls key' }, { path = 'main', source = 'code/main' }",
@@ -136,12 +177,14 @@ fn a_new_worker_is_private_and_may_have_private_sources() {
     assert!(!team.push().exits(0).all().contains("private source"));
     assert_eq!(modes(&team, "a"), [0o750; 2]);
 
-    // A version that needs another reader opens the directory only while it runs.
-    set_mode(&team.bench, "full/build/app", 0o644);
+    // A version that needs another reader waits for that source, and opens the directory only while it runs.
     team.edit(
         "source = \"build/app\"",
         "source = 'build/app', owner = 'nobody'",
     );
+    team.push().exits(4).prints("build/app (mode 0600)");
+    assert_eq!(modes(&team, "a"), [0o750; 2]);
+    set_mode(&team.bench, "full/build/app", 0o644);
     team.push().exits(0);
     assert_eq!(modes(&team, "a"), [0o755; 2]);
     team.grid(FULL, "rollback app --yes").exits(0);
@@ -177,4 +220,29 @@ fn a_directory_that_was_deployed_open_stays_open_until_the_key_is_set() {
     team.add_to_app("private = false");
     team.push().exits(0);
     assert_eq!(modes(&team, "a"), [0o755; 2]);
+}
+
+#[test]
+fn a_take_over_closes_no_open_directory() {
+    require!("git", "root");
+    let team = team_with(&format!("{WORKER}\nprivate = false"));
+    team.edit("private = false\n", "");
+    team.remove("store");
+    team.set_secret(FULL, "secret-1").exits(0);
+    team.grid(FULL, "push --all").exits(8);
+    team.grid(FULL, "push --all --take-over")
+        .exits(4)
+        .prints(OPEN_DIRECTORY);
+    assert_eq!(modes(&team, "a"), [0o755; 2]);
+}
+
+#[test]
+fn a_private_source_waits_if_its_service_only_now_gets_a_user() {
+    require!("git", "root");
+    let team = team_with("");
+    team.add_to_app(WORKER);
+    team.build("app", "private");
+    set_mode(&team.bench, "full/build/app", 0o600);
+    team.push().exits(4).prints("the change of app waits");
+    assert_eq!(team.read("a", "app/code"), "v2");
 }

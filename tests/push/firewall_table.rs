@@ -6,6 +6,7 @@ use grid::testing::delivery::{
     DeliveryEvent, Dispatch, FailedStep, Failure, Outcome, QueryRequest, SendRequest,
 };
 use grid::testing::push::{DeployOptions, DryRunDispatch, Verdict};
+use grid::testing::state::OnListener;
 use grid::testing::store::MemoryStore;
 use grid::testing::types::{Era, NodeName, StoreId};
 
@@ -58,11 +59,15 @@ impl Dispatch for Machine {
         for request in requests {
             let mut ports = request.bundle.manifest.default_ports.iter();
             let found = ports
-                .find(|port| self.has_listener && port.number == PORT)
+                .find(|port| {
+                    self.has_listener
+                        && port.number == PORT
+                        && port.on_listener != OnListener::Closes
+                })
                 .cloned();
             DryRunDispatch.send(vec![request], &mut |node, mut event| {
                 if let (Some(port), DeliveryEvent::Settled(outcome)) = (&found, &mut event) {
-                    if port.refuses_listener {
+                    if port.on_listener == OnListener::Refuses {
                         *outcome = Outcome::Refused(Failure {
                             step: FailedStep::Test,
                             service: Some(port.service.clone()),
@@ -144,6 +149,10 @@ impl Site {
     }
 
     fn is_closed(&self) -> bool {
+        self.closes(PORT)
+    }
+
+    fn closes(&self, port: u16) -> bool {
         let machines = self.store.state.fleet.values();
         let services = machines.flat_map(|machine| machine.services());
         services
@@ -153,7 +162,7 @@ impl Site {
                     .path
                     .as_str()
                     .strip_prefix("commands/grid-firewall/port.");
-                marker.is_some_and(|marker| marker.contains(&format!(".{PORT}.")))
+                marker.is_some_and(|marker| marker.contains(&format!(".{port}.")))
             })
     }
 }
@@ -275,5 +284,38 @@ fn a_recovery_does_not_wait_for_an_earlier_listener() {
         };
         assert_eq!(site.recover(), expected);
         assert_eq!(site.push_again(), expected);
+    });
+}
+
+#[test]
+fn a_deployed_server_with_a_loopback_host_stays_open_if_it_listens_to_the_network() {
+    for_each_case(|site, key| {
+        if site.server.1 != "redis" {
+            return;
+        }
+        let push = |site: &mut Site, key| {
+            site.declare(key, Some(site.server.0));
+            site.bench
+                .edit("port = 7000", "host = '127.0.0.1', port = 7000");
+            site.push_again()
+        };
+        push(site, FirewallOff);
+        site.machine.has_listener = true;
+        assert_eq!(push(site, key), of_open_port(key, true));
+        assert_eq!(site.push_again(), of_open_port(key, true));
+    });
+}
+
+#[test]
+fn a_public_broker_keeps_its_cluster_ports_closed() {
+    for_each_case(|site, key| {
+        if site.server.1 != "rabbitmq" {
+            return;
+        }
+        site.push(key);
+        for _ in 0..2 {
+            assert_eq!(site.push(Public), OPEN);
+            assert_eq!(site.closes(25672), key != FirewallOff);
+        }
     });
 }

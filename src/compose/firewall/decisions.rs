@@ -10,7 +10,7 @@ use crate::compose::World;
 use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::mesh::{Node, Service};
 use crate::state::manifest::{Manifest, ServiceManifest};
-use crate::state::release::DefaultPort;
+use crate::state::release::{DefaultPort, OnListener};
 use crate::state::steps::OVERLAP;
 use crate::types::{ServiceName, is_loopback};
 
@@ -84,6 +84,11 @@ fn stated_numbers(world: &World<'_>, node: &Node, ports: &BTreeSet<Port>) -> BTr
         if let Some(is_public) = is_public
             && (!is_public || is_assigned(world, node, port))
         {
+            // `public` is meant for clients. Only `brokers = false` opens the ports of Erlang.
+            let stays_closed = port.kind == PortKind::Cluster
+                && service.is_some_and(|service| service.is_public.is_some())
+                && !is_open(world, node, port);
+            let is_public = is_public && !stays_closed;
             // Two providers of one server may disagree.
             *stated.entry(port.number).or_insert(is_public) &= is_public;
         }
@@ -150,7 +155,11 @@ fn has_arrived(world: &World<'_>, node: &Node, name: &ServiceName) -> bool {
 /// Whether the port is that of a deployed database or broker of which the firewall has no record.
 fn is_unmarked_server(world: &World<'_>, node: &Node, port: &Port) -> bool {
     let (machine, name) = (world.machine(&node.name), &port.service);
-    let Some((service, held)) = world.mesh.services.get(name).zip(machine.holds(name)) else {
+    let Some(service) = world.mesh.services.get(name) else {
+        return false;
+    };
+    let mut names = std::iter::once(name).chain(&service.renamed_from);
+    let Some((name, held)) = names.find_map(|name| Some((name, machine.holds(name)?))) else {
         return false;
     };
     let is_marked = |marked: Port| marked.service == *name && marked.kind.has_accounts();
@@ -224,21 +233,39 @@ pub(in crate::compose) fn default_ports(
     node: &Node,
     release: &Manifest,
 ) -> Vec<DefaultPort> {
-    if node.firewall.is_some() {
-        return Vec::new();
-    }
-    let (machine, mut ports) = (world.machine(&node.name), BTreeSet::new());
-    ports.extend(ports::of_release(release));
+    let machine = world.machine(&node.name);
+    let mut ports: BTreeSet<_> = ports::of_release(release).collect();
     let stated = stated_numbers(world, node, &ports);
-    ports.retain(|port| !stated.contains_key(&port.number));
-    let ports = ports.into_iter().map(|port| DefaultPort {
-        number: port.number,
+    // `firewall = true` does not cover a deployed server, whose own configuration may have opened it.
+    let is_deployed_server =
+        |port: &Port| port.kind.has_accounts() && has_arrived(world, node, &port.service);
+    ports.retain(|port| {
+        !stated.contains_key(&port.number) && (node.firewall.is_none() || is_deployed_server(port))
+    });
+
+    let sent = machine.sent.iter();
+    let closed: BTreeSet<_> = sent
+        .flat_map(|sent| ports::of_release(&sent.manifest))
+        .map(|port| port.number)
+        .collect();
+    let ports = ports.into_iter().map(|port| {
         // Any other service fails by itself if its port is taken. A recovery, a rollback or a return never waits.
-        refuses_listener: port.kind.has_accounts()
+        let is_new_server = port.kind.has_accounts()
             && release.services.contains_key(&port.service)
-            && machine.holds(&port.service).is_none()
-            && !world.mesh.recorded.is_whole_mesh,
-        service: port.service,
+            && !has_arrived(world, node, &port.service)
+            && !world.mesh.recorded.is_whole_mesh;
+        let on_listener = if closed.contains(&port.number) {
+            OnListener::Closes
+        } else if is_new_server {
+            OnListener::Refuses
+        } else {
+            OnListener::StaysOpen
+        };
+        DefaultPort {
+            number: port.number,
+            service: port.service,
+            on_listener,
+        }
     });
     ports.collect()
 }

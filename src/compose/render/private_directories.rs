@@ -9,7 +9,7 @@ use crate::state::health::DirectoryMode;
 use crate::state::release::{Directories, Release};
 use crate::state::steps::USER_FILE;
 use crate::state::version::{Destination, Version};
-use crate::types::ServiceName;
+use crate::types::{NodeName, ServiceName};
 
 /// `release` has the versions of the services that it renders. Any other service keeps its mode.
 pub(super) fn of_release(world: &World<'_>, release: &Release) -> Directories {
@@ -30,15 +30,31 @@ pub(super) fn of_release(world: &World<'_>, release: &Release) -> Directories {
         if !is_private_version(world.mesh, name, version) {
             continue;
         }
-        let is_held = world.machine(&release.node).holds(name).is_some();
-        let list = match world.deployments.health.directories.get(name) {
-            Some(DirectoryMode::Private) => &mut directories.private,
-            Some(DirectoryMode::FoundPrivate) if !is_held => &mut directories.private,
-            _ => &mut directories.unchanged,
+        let machine = world.machine(&release.node);
+        let is_new_here = machine.holds(name).is_none();
+        let closes = match world.deployments.health.directories.get(name) {
+            // After a take-over, the service only seemed new.
+            Some(DirectoryMode::Private) => machine.holds_reported(name).is_none(),
+            Some(DirectoryMode::FoundPrivate) => is_new_here,
+            Some(DirectoryMode::Open) => false,
+            None => is_new_here && was_closed_by_default(world, &release.node, name),
+        };
+        let list = if closes {
+            &mut directories.private
+        } else {
+            &mut directories.unchanged
         };
         list.push(name.clone());
     }
     directories
+}
+
+/// For a service of an earlier grid whose machines have not reported, as in a recovery. 0.2.0 closed the directory of a
+/// web service, unless a daemon beside it read the files.
+fn was_closed_by_default(world: &World<'_>, node: &NodeName, name: &ServiceName) -> bool {
+    let mut neighbours = world.services_on(node);
+    world.mesh.application(name).web.is_some()
+        && neighbours.all(|other| other.application.units.is_empty() || other.provides.is_some())
 }
 
 /// Whether the declared version would be private on a new machine, without the key.
@@ -53,8 +69,15 @@ pub(crate) fn is_private_by_default(mesh: &Mesh, service: &Service) -> bool {
 /// Whether other users cannot read the directory of `service` after a push, as far as the store knows.
 pub(crate) fn is_private(world: &World<'_>, service: &Service) -> bool {
     service.is_private.unwrap_or_else(|| {
-        let recorded = world.deployments.health.directories.get(&service.name);
-        recorded != Some(&DirectoryMode::Open) && is_private_by_default(world.mesh, service)
+        let name = &service.name;
+        let mut held = (world.fleet.values()).filter_map(|machine| machine.holds(name));
+        let may_close = match world.deployments.health.directories.get(name) {
+            Some(mode) => *mode != DirectoryMode::Open,
+            None => held.all(|held| {
+                held.command(name, USER_FILE).is_some() && held.web_port(name).is_some()
+            }),
+        };
+        may_close && is_private_by_default(world.mesh, service)
     })
 }
 

@@ -89,7 +89,7 @@ pub fn wanted(
 pub(crate) fn first_loads(world: &World<'_>, release: &Manifest) -> Vec<ServiceName> {
     let was_loaded = |name: &ServiceName| {
         world.deployments.health.loaded_providers.contains(name)
-            || (world.fleet.values()).any(|machine| machine.admits(name).is_some())
+            || (world.fleet.values()).any(|machine| machine.holds_composed(name).is_some())
     };
     let services = release.services.iter().filter(|(name, service)| {
         (service.provides.as_ref()).is_some_and(|provider| is_built_in(provider.name()))

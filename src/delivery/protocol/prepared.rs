@@ -17,6 +17,7 @@ use crate::delivery::receipt::{Failure, StepKind, failure};
 use crate::delivery::script::Launch;
 use crate::delivery::traffic::assets::AssetScript;
 use crate::state::manifest::Manifest;
+use crate::state::release::OnListener;
 use crate::state::steps::STEPS;
 use crate::types::Digest;
 
@@ -201,13 +202,13 @@ impl<'a> PreparedSend<'a> {
                 private: texts(&manifest.directories.private),
                 first_loads: texts(manifest.first_loads.iter().filter(|_| !request.take_over)),
                 same_mode: texts(&manifest.directories.unchanged),
-                default_ports: texts(manifest.default_ports.iter().map(|port| {
-                    if port.refuses_listener {
-                        format!("{}:{}", port.number, port.service)
-                    } else {
-                        port.number.to_string()
-                    }
-                })),
+                default_ports: texts(manifest.default_ports.iter().map(
+                    |port| match port.on_listener {
+                        OnListener::Refuses => format!("{}:{}", port.number, port.service),
+                        OnListener::StaysOpen => port.number.to_string(),
+                        OnListener::Closes => format!("{}:", port.number),
+                    },
+                )),
                 rolled_back: texts(&manifest.rolled_back),
                 frozen: texts(&manifest.frozen),
                 set_aside: texts(&manifest.set_aside),

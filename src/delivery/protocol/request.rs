@@ -80,7 +80,7 @@ pub(super) struct SendFields {
     pub first_loads: Vec<String>,
     /// The services whose directory and data keep their mode.
     pub same_mode: Vec<String>,
-    /// `PORT` or `PORT:SERVICE` for each [`DefaultPort`](crate::state::release::DefaultPort).
+    /// A line for each [`DefaultPort`](crate::state::release::DefaultPort), as listeners.sh describes.
     pub default_ports: Vec<String>,
     /// The services that return to an earlier version.
     pub rolled_back: Vec<String>,

@@ -1,6 +1,7 @@
 # Finds the servers that listened to the network before this mesh came. They may have clients that grid does not know.
 #
-# $request_default_ports has the lines "PORT" and, if an earlier listener stops that service, "PORT:SERVICE".
+# $request_default_ports has a line for each port: "PORT:SERVICE" if a listener stops that service, "PORT:" if an earlier
+# release has closed the port, and otherwise "PORT".
 
 # An address is in hexadecimal, with the bytes of each word reversed.
 listens_to_network() {
@@ -32,9 +33,11 @@ note_listeners() {
 			notes="${notes}free $port$nl"
 		elif has_line "$file_lines" "close $port"; then
 			continue
+		elif [ "$entry" = "$port:" ] && ! has_line "$earlier" "found $port"; then
+			continue
 		elif ! listens_to_network "$port"; then
 			notes="${notes}free $port$nl"
-		elif [ "$entry" = "$port" ]; then
+		elif [ "${entry%:}" = "$port" ]; then
 			notes="${notes}found $port$nl"
 			report "listener $port"
 		else

@@ -72,7 +72,12 @@ impl<'a> DryRun<'a> {
         };
         if unfetched.is_some() {
             let (declaration, world) = ((directory.as_path(), loaded), state.world(mesh));
-            refusals.extend(private_sources::refusals(declaration, &*sources, &world));
+            refusals.extend(private_sources::refusals(
+                declaration,
+                &*sources,
+                &world,
+                request.options.take_over,
+            ));
         }
         let sources: Arc<dyn Sources> = sources;
         let mut findings = super::locked::warnings(
@@ -172,7 +177,10 @@ impl<'a> DryRun<'a> {
             };
             let checkout = reading.loaded.declared();
             let result = preview(checkout, &self.options, deploy, ports, hooks)?;
-            for loss in take_over.iter().flat_map(|found| found.losses(mesh)) {
+            for loss in take_over
+                .iter()
+                .flat_map(|found| found.losses(mesh, &reading.state))
+            {
                 (observer.note)(loss);
             }
             Ok(result)

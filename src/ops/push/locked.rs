@@ -75,7 +75,12 @@ pub(crate) fn run_push<F: Frontend>(
     let refusals = match &unfetched {
         Some(unfetched) => [
             unfetched.refusals(store, state, options.today)?,
-            private_sources::refusals((directory, loaded), &*files, &state.world(&loaded.mesh)),
+            private_sources::refusals(
+                (directory, loaded),
+                &*files,
+                &state.world(&loaded.mesh),
+                options.take_over,
+            ),
         ]
         .concat(),
         None => checkout_refusals((directory, loaded), &files, (state, store), request)?,
@@ -232,7 +237,7 @@ pub(super) fn warnings(
     );
     warnings.extend(shared_accounts);
     warnings.extend(servers_left_open(loaded, fleet));
-    warnings.extend(keys_left(loaded, fleet));
+    warnings.extend(keys_left(loaded, state));
     let records = state.deployments.data.services.values();
     let is_moving = records
         .flat_map(|data| &data.transfer)

@@ -9,6 +9,7 @@ use crate::mesh::{Mesh, SecretSource};
 use crate::ops::text::short_list;
 use crate::push::{DryRunDispatch, adoptable_secrets};
 use crate::state::sent::{Fleet, Machine};
+use crate::store::State;
 use crate::types::{Finding, FindingKind, NodeName};
 
 /// Simulates sends, and answers queries from a read-only inspection of each machine.
@@ -32,7 +33,7 @@ impl<'a> TakeOverPreview<'a> {
     }
 
     /// Names the releases and secrets that the take-over would replace. Each warning has the first of its machines.
-    pub fn losses(&self, mesh: &Mesh) -> Vec<Finding> {
+    pub fn losses(&self, mesh: &Mesh, state: &State) -> Vec<Finding> {
         let mut warnings = Vec::new();
         let mut warn = |node: Option<&NodeName>, message: String| {
             warnings.extend(node.map(|node| FindingKind::Data.warning(message).on(node)));
@@ -52,18 +53,22 @@ impl<'a> TakeOverPreview<'a> {
                 short_list(unreached)
             ),
         );
-        let adopted = adoptable_secrets(mesh, self.fleet);
+        let adopted = adoptable_secrets(mesh, state);
         for (secret, source) in &mesh.secrets {
             let (kind, changed) = match source {
-                _ if adopted.iter().any(|variable| variable.secret == *secret) => continue,
                 SecretSource::Generated(_) => ("generated", "created or rotated"),
                 SecretSource::Stored => ("stored", "set"),
                 _ => continue,
             };
+            let exception = if adopted.contains(secret) {
+                ", unless a machine has it in the same variable of the same service"
+            } else {
+                ""
+            };
             warn(
                 foreign.first().or(unreached.first()),
                 format!(
-                    "the {kind} secret {secret} would get this store's value; if it was {changed} \
+                    "the {kind} secret {secret} would get this store's value{exception}; if it was {changed} \
                      elsewhere, that value is lost, so copy it from a machine first"
                 ),
             );

@@ -1,50 +1,104 @@
-//! Before a take-over, adopts the machines' values of the generated secrets that this store has never delivered.
+//! Before a take-over, adopts the machines' values of the generated secrets that the store has lacked, because data
+//! may be encrypted with them.
 //!
-//! Data may be encrypted with them. The store may have minted a value already, in a push that the fence refused.
+//! A push that the fence refuses mints a value too. So a value is provisional until it has reached all its readers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::delivery::{Dispatch, StepKind, failure};
-use crate::mesh::{Mesh, SecretSource};
+use crate::mesh::{Mesh, SecretSource, Service};
+use crate::provision::secrets::GeneratedSecrets;
 use crate::push::action::ActionKind;
 use crate::push::failures::Problem;
 use crate::push::planner::Planner;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
-use crate::state::sent::{Fleet, Machine};
-use crate::store::Change;
-use crate::types::{FindingKind, NodeName, SecretName, ServiceName};
+use crate::push::stored_state::StoredState;
+use crate::store::{Change, State};
+use crate::types::{Digest, FindingKind, NodeName, Secret, SecretName, ServiceName};
 
 const ADOPT_SECRETS: ActionKind = ActionKind {
     name: "adopt-secrets",
     verb: "adopt the generated secrets of",
 };
 
+/// The length of the shortest generated value.
+const MIN_LENGTH: usize = 22;
+
 /// A variable of `env` that is exactly one generated secret.
-pub(crate) struct SecretVariable {
-    pub secret: SecretName,
-    service: ServiceName,
-    name: String,
+struct SecretVariable<'a> {
+    secret: &'a SecretName,
+    service: &'a Service,
+    name: &'a str,
 }
 
-/// The variables from which a take-over would adopt a secret.
-pub(crate) fn adoptable_secrets(mesh: &Mesh, fleet: &Fleet) -> Vec<SecretVariable> {
+fn secret_variables(mesh: &Mesh) -> Vec<SecretVariable<'_>> {
     let mut variables = Vec::new();
     for service in mesh.services.values() {
         for (name, template) in &service.application.env {
             let secret = secret_of(template).and_then(|name| mesh.secrets.get_key_value(name));
-            if let Some((secret, SecretSource::Generated(_))) = secret
-                && !(fleet.values()).any(|machine| has_received(machine, &service.name, secret))
-            {
+            if let Some((secret, SecretSource::Generated(_))) = secret {
                 variables.push(SecretVariable {
-                    secret: secret.clone(),
-                    service: service.name.clone(),
-                    name: name.to_string(),
+                    secret,
+                    service,
+                    name,
                 });
             }
         }
     }
     variables
+}
+
+/// The variables whose secret has no value or a provisional one. A rotation ends that.
+fn adoptable_variables<'a>(mesh: &'a Mesh, state: &State) -> Vec<SecretVariable<'a>> {
+    let mut variables = secret_variables(mesh);
+    variables.retain(|variable| {
+        let provisional = state
+            .deployments
+            .health
+            .provisional_secrets
+            .get(variable.secret);
+        let value = state.provisions.secrets.get(variable.secret);
+        value.is_none_or(|value| provisional == Some(&digest(value)))
+    });
+    variables
+}
+
+/// The secrets that a take-over would adopt, if a machine has them.
+pub(crate) fn adoptable_secrets<'a>(mesh: &'a Mesh, state: &State) -> BTreeSet<&'a SecretName> {
+    let variables = adoptable_variables(mesh, state).into_iter();
+    variables.map(|variable| variable.secret).collect()
+}
+
+fn digest(value: &Secret) -> Digest {
+    Digest::of(value.expose().as_bytes())
+}
+
+pub(super) fn mark_provisional(
+    mesh: &Mesh,
+    minted: &GeneratedSecrets,
+    state: &mut StoredState<'_>,
+) {
+    let variables = secret_variables(mesh).into_iter();
+    let digests =
+        variables.filter_map(|one| Some((one.secret.clone(), digest(minted.get(one.secret)?))));
+    state.edit_health(|health| health.provisional_secrets.extend(digests));
+}
+
+/// Ends a push. From now on, no machine that joins with another store's release can replace these values.
+pub(in crate::push) fn confirm_delivered(mesh: &Mesh, state: &mut StoredState<'_>) {
+    let has_arrived = |variable: &SecretVariable<'_>| {
+        variable.service.nodes.iter().all(|node| {
+            let machine = state.fleet.get(node);
+            let note = machine.and_then(|machine| machine.note(&variable.service.name));
+            note.is_some_and(|note| note.secrets.contains_key(variable.secret))
+        })
+    };
+    let mut pending = secret_variables(mesh);
+    pending.retain(|variable| !has_arrived(variable));
+    state.edit_health(|health| {
+        (health.provisional_secrets).retain(|name, _| pending.iter().any(|one| one.secret == name));
+    });
 }
 
 /// The name in `{{ secrets.NAME }}` or `{{ secrets["NAME"] }}`, if that is the whole template.
@@ -63,16 +117,15 @@ fn secret_of(template: &str) -> Option<&str> {
     key.strip_prefix('.').or_else(subscript)
 }
 
-/// Whether this store has delivered its value of `secret` to the machine. An earlier grid left no notes.
-fn has_received(machine: &Machine, reader: &ServiceName, secret: &SecretName) -> bool {
-    match machine.release_notes() {
-        Some(notes) => (notes.services.values()).any(|note| note.secrets.contains_key(secret)),
-        None => machine.holds_composed(reader).is_some(),
-    }
+/// The machine may have had a literal value or another kind of secret in that variable.
+fn may_be_generated(value: &Secret) -> bool {
+    let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    value.expose().len() >= MIN_LENGTH && value.expose().bytes().all(is_base64)
 }
 
 pub(in crate::push) struct AdoptSecrets {
-    variables: Vec<SecretVariable>,
+    /// The secret in each `SERVICE/VARIABLE`. The machine may know the service by a former name.
+    variables: BTreeMap<String, SecretName>,
     readers: BTreeSet<(NodeName, ServiceName)>,
 }
 
@@ -81,13 +134,20 @@ impl Planner<'_> {
         if !self.options.take_over {
             return None;
         }
-        let variables = adoptable_secrets(self.mesh, &self.state.fleet);
-        let mut readers = BTreeSet::new();
-        for variable in &variables {
-            let nodes = self.mesh.services.get(&variable.service)?.nodes.iter();
+        let (mut variables, mut readers) = (BTreeMap::new(), BTreeSet::new());
+        for SecretVariable {
+            secret,
+            service,
+            name,
+        } in adoptable_variables(self.mesh, self.state)
+        {
+            for owner in std::iter::once(&service.name).chain(&service.renamed_from) {
+                variables.insert(format!("{owner}/{name}"), secret.clone());
+            }
+            let nodes = service.nodes.iter();
             let nodes =
                 nodes.filter(|node| self.options.takes_over(node) && self.is_reachable(node));
-            readers.extend(nodes.map(|node| (node.clone(), variable.service.clone())));
+            readers.extend(nodes.map(|node| (node.clone(), service.name.clone())));
         }
         (!readers.is_empty()).then_some(AdoptSecrets { variables, readers })
     }
@@ -113,9 +173,7 @@ impl Step for AdoptSecrets {
             .into_iter()
             .filter_map(|node| run.inputs.target(node))
             .collect();
-        let key = |variable: &SecretVariable| format!("{}/{}", variable.service, variable.name);
-        let keys: Vec<_> = self.variables.iter().map(key).collect();
-        let keys: Vec<_> = keys.iter().map(String::as_str).collect();
+        let keys: Vec<_> = self.variables.keys().map(String::as_str).collect();
         run.state.before_contact()?;
         let answers = run
             .inputs
@@ -124,8 +182,8 @@ impl Step for AdoptSecrets {
 
         let mut adopted = BTreeMap::new();
         for (node, answer) in answers {
-            let values = match answer {
-                Ok(values) => values,
+            let found = match answer {
+                Ok(found) => found,
                 // A send would replace the only copy of the value.
                 Err(error) => {
                     let cause = format!("failed to read its generated secrets: {}", error.cause);
@@ -136,25 +194,34 @@ impl Step for AdoptSecrets {
                     continue;
                 }
             };
-            for variable in &self.variables {
-                let (secret, own) = (&variable.secret, &run.state.provisions.secrets);
-                if let Some(value) = values.get(&key(variable))
-                    && own
-                        .get(secret)
-                        .is_none_or(|own| own.expose() != value.expose())
+            let machine = run.state.fleet.get(&node);
+            let is_own = |token| {
+                machine.is_some_and(|machine| machine.took(&token) && !machine.is_hearsay())
+            };
+            if found.token.is_some_and(is_own) {
+                continue;
+            }
+            for (key, secret) in &self.variables {
+                if let Some(value) = found
+                    .values
+                    .get(key)
+                    .filter(|value| may_be_generated(value))
                     && !adopted.contains_key(secret)
                 {
                     adopted.insert(secret.clone(), value.clone());
-                    let note = FindingKind::Access.note(format!(
-                        "adopted the generated secret {secret} from {} of {} on {node}",
-                        variable.name, variable.service
-                    ));
+                    let note =
+                        format!("adopted the generated secret {secret} from {key} on {node}");
                     let remedy =
                         format!("if the value has leaked, run `grid rotate --secret {secret}`");
-                    run.inputs.note(note.with_remedy(remedy));
+                    run.inputs
+                        .note(FindingKind::Access.note(note).with_remedy(remedy));
                 }
             }
         }
+        run.progress
+            .accounts
+            .adopted_secrets
+            .extend(adopted.keys().cloned());
         let changes = adopted.clone().into_iter();
         (run.state).commit(
             changes

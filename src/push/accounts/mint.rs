@@ -87,6 +87,7 @@ impl Minter<'_, '_> {
             minted.insert(name, provision::secrets::mint_for_tunnels(self.random));
         }
         if !minted.is_empty() {
+            super::adopted_secrets::mark_provisional(self.inputs.mesh, &minted, self.state);
             let changes = minted.clone().into_iter();
             self.state.commit(
                 changes

@@ -20,6 +20,8 @@ use crate::types::NodeName;
 #[derive(Debug, Default)]
 pub(super) struct AccountProgress {
     minted: usize,
+    /// The generated secrets that have got a machine's value.
+    pub adopted_secrets: std::collections::BTreeSet<crate::types::SecretName>,
     /// The runs that have outlasted this push's wait.
     awaited_jobs: std::collections::BTreeSet<crate::state::health::JobBinding>,
     load_reports: BTreeMap<NodeName, LoadReports>,

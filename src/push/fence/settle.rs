@@ -95,6 +95,9 @@ impl Run<'_> {
             }
             DeliveryEvent::Settled(_) => {}
         });
+        for name in &self.progress.accounts.adopted_secrets {
+            notes.remove(&RecoveryNote::GeneratedSecret(name.clone()));
+        }
         notes
             .iter()
             .for_each(|found| self.inputs.note(FindingKind::Access.note(found)));

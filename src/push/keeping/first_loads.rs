@@ -3,19 +3,37 @@
 //! A first load also fails on the machine if it finds another store's accounts. That covers neither a custom provider,
 //! nor an environment that comes before the other one.
 
+use std::collections::BTreeSet;
+
 use super::declared_faults::refusal;
 use super::refusals::{Effect, Refusal};
 use crate::compose::World;
 use crate::mesh::{Mesh, Provides, SecretSource, Service, faults};
 use crate::push::DeployOptions;
 use crate::push::stored_state::StoredState;
+use crate::state::deployed::ServiceEntry;
 use crate::types::{FindingKind, is_loopback};
 
-/// Remembers the providers of the deployed record, which forgets a removed one.
+/// Remembers the providers that machines have acknowledged. The deployed record forgets a removed one.
 pub(super) fn record(state: &mut StoredState<'_>) {
-    let services = state.record.entries().map(|entry| &entry.service);
-    let providers = services.filter(|service| service.provides.is_some());
-    let names: Vec<_> = providers.map(|service| service.name.clone()).collect();
+    let (deployed, mut names) = (&state.record.deployed, BTreeSet::new());
+    for ServiceEntry { service, .. } in state.record.entries() {
+        if service.provides.is_some() && deployed.instances(&service.name).next().is_some() {
+            names.insert(service.name.clone());
+        }
+    }
+    // An earlier grid has kept no record of a forgotten provider, but its consumers have waited for their accounts.
+    for machine in state.fleet.values() {
+        let services = machine.services();
+        for held in services.filter_map(|(name, _)| machine.holds_composed(name)) {
+            let providers = held.bindings.keys();
+            names.extend(
+                providers
+                    .filter(|name| !held.unwaited.contains(*name))
+                    .cloned(),
+            );
+        }
+    }
     state.edit_health(|health| health.loaded_providers.extend(names));
 }
 

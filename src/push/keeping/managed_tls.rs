@@ -7,10 +7,12 @@ use crate::push::versions::Record;
 use crate::state::deployed::ServiceEntry;
 use crate::types::{FindingKind, ServiceName};
 
-/// `entry` gives the deployed entry of a service, which also a lost or revoked one has.
+/// `entry` gives the deployed entry of a service, which also a lost or revoked one has. A take-over holds nothing
+/// back, because its store cannot tell what is deployed.
 pub(super) fn find<'a>(
     mesh: &Mesh,
     entry: impl Fn(&ServiceName) -> Option<&'a ServiceEntry>,
+    takes_over: bool,
 ) -> Vec<Refusal> {
     let deployed = |service: &Service| {
         let mut names = std::iter::once(&service.name).chain(&service.renamed_from);
@@ -24,6 +26,10 @@ pub(super) fn find<'a>(
         let mut add = |service: &ServiceName, effect| {
             refusals.push(refusal(service, effect, name, host));
         };
+        if takes_over {
+            add(name, Effect::Delivers);
+            continue;
+        }
         if !deployed(provider).is_some_and(|old| is_in_clear(old, host)) {
             // Its load is a connection too, and its consumers wait for it.
             add(name, Effect::KeepsVersion);

@@ -13,6 +13,7 @@ mod document_root;
 mod first_loads;
 mod frozen_versions;
 pub(crate) mod hotfixes;
+mod inherited_names;
 mod kept_service;
 mod left_out;
 mod managed_tls;
@@ -113,6 +114,7 @@ pub(super) struct Keeping<'a> {
 pub(super) struct Checkout<'a> {
     pub mesh: &'a Mesh,
     pub deploy: &'a DeployOptions,
+    pub takes_over: bool,
     pub composer: &'a Composer,
     pub sources: &'a Arc<dyn Sources>,
     pub note: &'a dyn Fn(Finding),
@@ -153,6 +155,7 @@ impl<'a> Keeping<'a> {
             recovers: deploy.recovers,
             ..Self::nothing(mesh)
         };
+        inherited_names::record_absent(mesh, state);
         if deploy.works_from_record() {
             whole_mesh::keep_all(&mut keeping, inputs, state)?;
         } else {
@@ -160,8 +163,13 @@ impl<'a> Keeping<'a> {
             let mut holds = frozen_versions::refusals(&composer, mesh, state)?;
             holds.extend(rollbacks::refusals(&composer, mesh, state));
             holds.extend(deploy.working_copy.refusals(state, &state.record));
-            holds.extend(managed_tls::find(mesh, |name| state.record.entry(name)));
-            holds.extend(renamed_variables::find(mesh, &state.record));
+            holds.extend(managed_tls::find(
+                mesh,
+                |name| state.record.entry(name),
+                inputs.takes_over,
+            ));
+            holds.extend(renamed_variables::find(mesh, state));
+            holds.extend(inherited_names::refusals(&state.world(mesh)));
             absent::record_exposures(&[mesh], state);
             let absent = Absent::find(mesh, false, state);
             let world = state.world(mesh);

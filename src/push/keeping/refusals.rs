@@ -32,7 +32,7 @@ pub(crate) fn of_declaration(mesh: &Mesh, sources: Arc<dyn Sources>) -> Vec<Refu
     [
         super::declared_faults::all(mesh),
         clear_text::find(&world, &absent),
-        super::managed_tls::find(mesh, |_| None),
+        super::managed_tls::find(mesh, |_| None, false),
         shared_redis::shared_queues(&world, &absent),
         document_root::find(&Composer::new(mesh, sources), &world),
         open_paths::find(&world, &absent),

@@ -6,27 +6,67 @@ use super::refusals::{Effect, Refusal};
 use crate::compose::environment::variables;
 use crate::compose::validate::sample_binding;
 use crate::kinds::{Binding, is_built_in};
-use crate::mesh::{Mesh, Service};
-use crate::push::versions::Record;
+use crate::mesh::{Consumption, Mesh, Service};
+use crate::push::stored_state::StoredState;
 use crate::types::text::list;
 use crate::types::{FindingKind, Secret, ServiceName};
 
 type Bindings = BTreeMap<ServiceName, Binding>;
+type Consumes = BTreeMap<ServiceName, Consumption>;
 
-pub(super) fn find(mesh: &Mesh, record: &Record) -> Vec<Refusal> {
+pub(super) fn find(mesh: &Mesh, state: &StoredState<'_>) -> Vec<Refusal> {
     let services = mesh.services.values();
-    let assigned = services.filter(|service| !service.nodes.is_empty());
+    let assigned =
+        services.filter(|service| !service.nodes.is_empty() && !service.consumes.is_empty());
     assigned
-        .filter_map(|service| refusal(mesh, record, service))
+        .filter_map(|service| refusal(mesh, state, service))
         .collect()
 }
 
-fn refusal(mesh: &Mesh, record: &Record, service: &Service) -> Option<Refusal> {
-    let deployed = &record.entry(&service.name)?.service;
-    if deployed.consumes == service.consumes {
+/// The options with which `service` or its predecessor runs, by provider. A lost or revoked one has only its entry.
+fn deployed_consumes(state: &StoredState<'_>, service: &Service) -> Option<Consumes> {
+    let mut names = std::iter::once(&service.name).chain(service.renamed_from.iter().rev());
+    names.find_map(|name| {
+        let Some(held) = state
+            .fleet
+            .values()
+            .find_map(|machine| machine.holds_composed(name))
+        else {
+            state.record.deployed.instances(name).next()?;
+            return Some(state.record.entry(name)?.service.consumes.clone());
+        };
+        let bindings = held.bindings.iter().map(|(provider, bound)| {
+            let (wait, wants) = (true, bound.wants.clone());
+            (provider.clone(), Consumption { wait, wants })
+        });
+        Some(bindings.collect())
+    })
+}
+
+/// The option `env` of each provider.
+fn env_options(consumes: &Consumes) -> BTreeMap<&ServiceName, serde_json::Value> {
+    let options = consumes.iter().map(|(provider, consumption)| {
+        let all = serde_json::to_value(&consumption.wants).unwrap_or_default();
+        (provider, all.get("env").cloned().unwrap_or_default())
+    });
+    options.collect()
+}
+
+fn refusal(mesh: &Mesh, state: &StoredState<'_>, service: &Service) -> Option<Refusal> {
+    let deployed = Service {
+        consumes: deployed_consumes(state, service)?,
+        ..Service::new(service.name.clone())
+    };
+    let (old_options, new_options) = (
+        env_options(&deployed.consumes),
+        env_options(&service.consumes),
+    );
+    if old_options == new_options {
         return None;
     }
-    let before = bindings(mesh, deployed, |name| Some(&record.entry(name)?.service));
+    let before = bindings(mesh, &deployed, |name| {
+        Some(&state.record.entry(name)?.service)
+    });
     let after = bindings(mesh, service, |name| mesh.services.get(name));
     let (old_variables, new_variables) = (variables(&before), variables(&after));
     let is_defined = |name: &String| service.application.env.contains_key(name);
@@ -37,7 +77,14 @@ fn refusal(mesh: &Mesh, record: &Record, service: &Service) -> Option<Refusal> {
     for (provider, variable, new) in &new_variables {
         let old = (old_variables.iter())
             .find(|(other, old, _)| other == provider && old.name == variable.name);
-        let name = old.map_or(new, |(.., old)| old);
+        // A name that the edit itself states is meant.
+        let option = new_options.get(provider)?;
+        let is_stated =
+            *new == variable.name && !option.is_null() && old_options.get(provider) != Some(option);
+        let name = match old {
+            Some((.., old)) if !is_stated => old,
+            _ => new,
+        };
         // `env` cannot name a variable without an entry, such as the path of a CA.
         let mut entries = after.get(*provider)?.entries.iter();
         let entry = entries.rfind(|entry| entry.value.expose() == variable.value.expose());
@@ -74,7 +121,10 @@ fn refusal(mesh: &Mesh, record: &Record, service: &Service) -> Option<Refusal> {
             service.name,
             list(renames)
         ),
-        remedy: format!("to keep the deployed names, set {}", list(options)),
+        remedy: format!(
+            "to keep the deployed names, set {}; to accept the new ones, state them in `env` instead",
+            list(options)
+        ),
     })
 }
 

@@ -1,5 +1,8 @@
 //! One test for each wait and hold. Beds cover the edits that need a database server or a broker to inspect.
 
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+
 use super::table::{Wait, end_rollback, has_third_version, play};
 use crate::support::Seen;
 use crate::support::team::{FULL, OUTDATED, Team, UNBUILT};
@@ -167,6 +170,78 @@ fn a_variable_that_grid_does_not_expand() {
         ..Wait::default()
     };
     play(&Team::new(), FULL, &wait);
+}
+
+#[test]
+fn a_source_that_is_private_in_the_checkout() {
+    require!("git");
+    const ADVICE: &str = r#"mode = "0600""#;
+    let wait = Wait {
+        begin: |team| {
+            team.write("tls.key", "private");
+            let mode = Permissions::from_mode(0o600);
+            fs::set_permissions(team.bench.path("full/tls.key"), mode).unwrap();
+            team.edit(
+                "files = [",
+                "files = [{ path = 'tls.key', source = 'tls.key' }, ",
+            );
+        },
+        advice: Some(ADVICE),
+        remedy: |team| {
+            team.edit(
+                "source = 'tls.key'",
+                &format!("source = 'tls.key', {ADVICE}"),
+            );
+            team.push()
+        },
+        is_sampled: true,
+        ..Wait::default()
+    };
+    play(&Team::new(), FULL, &wait);
+}
+
+#[test]
+fn a_second_provider_that_would_rename_a_variable() {
+    require!("git");
+    const URL: &str = "env.URL = '{{ host }}'";
+    let team = Team::new();
+    team.edit("port = 7000", &format!("port = 7000, {URL}"));
+    team.append(&format!("[services.search]\nnode = 'b'\n{SEARCH}"));
+    team.edit("port = 9000", &format!("{URL}, port = 9000"));
+    team.write("search.j2", "");
+    let wait = Wait {
+        begin: |team| team.add_to_app("consumes.search.test_login = false"),
+        advice: Some("`provides.env` of search"),
+        remedy: |team| {
+            team.edit(
+                &format!("{URL}, port = 9000"),
+                "env.SEARCH_URL = '{{ host }}', port = 9000",
+            );
+            team.push()
+        },
+        is_sampled: true,
+        ..Wait::default()
+    };
+    play(&team, UNBUILT, &wait);
+}
+
+#[test]
+fn a_managed_database_without_tls() {
+    require!("git", "root");
+    let wait = Wait {
+        begin: |team| {
+            team.append("[services.cache]\nnode = 'b'\nprovides = { kind = 'redis', host = 'cache.invalid' }");
+            team.add_to_app("consumes.cache.test_login = false");
+        },
+        advice: Some("provides.tls = false"),
+        remedy: |team| {
+            team.edit("kind = 'redis'", "kind = 'redis', tls = false");
+            team.push()
+        },
+        is_sampled: true,
+        ..Wait::default()
+    };
+    play(&Team::new().mock("cache/*"), OUTDATED, &wait);
 }
 
 #[test]

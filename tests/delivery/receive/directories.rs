@@ -68,8 +68,9 @@ fn unchanged_service_keeps_its_directory_through_other_changes() {
 
 #[test]
 fn changed_private_source_gets_a_new_directory() {
-    let bench =
-        mesh("[services.app]\nnode = 'atlas'\nfiles = [{ path = 'code', source = 'code' }]\n");
+    let bench = mesh(
+        "[services.app]\nnode = 'atlas'\nfiles = [{ path = 'code', source = 'code', mode = '0644' }]\n",
+    );
     let directories = ["1", "2"].map(|code| {
         bench.file("code", code);
         let private = std::os::unix::fs::PermissionsExt::from_mode(0o600);
