@@ -12,7 +12,7 @@ use super::text::short_list;
 use crate::compose::World;
 use crate::compose::render::private_directories::is_private;
 use crate::compose::sources::Sources;
-use crate::mesh::{FileContent, FileDeclaration, FilePath, Loaded, Service};
+use crate::mesh::{FileContent, FileDeclaration, FilePath, Loaded, Service, SourceDirectory};
 use crate::push::refusals::{Effect, Refusal};
 use crate::state::health::DirectoryMode;
 use crate::types::shell::quote;
@@ -50,9 +50,10 @@ pub(crate) fn refusals(
     for service in loaded.mesh.services.values() {
         let (is_closed, mut found) = (is_private(world, service), Vec::new());
         for file in service.files.iter().filter(|_| !service.nodes.is_empty()) {
-            if let (FileContent::Source(path), None) = (&file.content, file.mode)
+            if let FileContent::Source(path) = &file.content
                 && is_reachable(is_closed, file)
                 && sources.is_private(path)
+                && !has_declared_mode(loaded, service, file, path)
                 && let Some(restriction) = restrictions.on(directory, path)
             {
                 found.push(PrivateSource {
@@ -143,16 +144,7 @@ impl PrivateSource<'_> {
         let is_program = !is_directory && self.restriction.mode & 0o100 != 0;
         let mode = format!("mode = \"{}\"", if is_program { "0700" } else { "0600" });
 
-        let directories = loaded.source_directories.get(&service.name).into_iter();
-        let around = directories.flatten().find(|directory| {
-            let relative =
-                without_dot(self.path).strip_prefix(without_dot(Utf8Path::new(&directory.path)));
-            loaded.directory_files.contains(self.path)
-                && relative.is_ok_and(|relative| {
-                    directory.destination.join(relative) == self.file.path.text()
-                })
-        });
-        let Some(around) = around else {
+        let Some(around) = directory_of(loaded, service, self.file, self.path) else {
             return format!("give the entry of {} `{mode}`", self.path);
         };
         let relative = private.strip_prefix(without_dot(Utf8Path::new(&around.path)));
@@ -177,6 +169,35 @@ impl PrivateSource<'_> {
             around.path
         )
     }
+}
+
+/// The directory source that has brought `file`, whose own source is `path`.
+fn directory_of<'a>(
+    loaded: &'a Loaded,
+    service: &Service,
+    file: &FileDeclaration,
+    path: &Utf8Path,
+) -> Option<&'a SourceDirectory> {
+    let directories = loaded.source_directories.get(&service.name)?.iter();
+    let around = directories.filter(|directory| {
+        let relative = without_dot(path).strip_prefix(without_dot(Utf8Path::new(&directory.path)));
+        loaded.directory_files.contains(path)
+            && relative
+                .is_ok_and(|relative| directory.destination.join(relative) == file.path.text())
+    });
+    // An outer source has to exclude an inner one.
+    around.max_by_key(|directory| directory.destination.as_str().len())
+}
+
+/// An executable file in a directory has a mode even without the key.
+pub(super) fn has_declared_mode(
+    loaded: &Loaded,
+    service: &Service,
+    file: &FileDeclaration,
+    path: &Utf8Path,
+) -> bool {
+    file.mode.is_some()
+        && directory_of(loaded, service, file, path).is_none_or(|directory| directory.has_mode)
 }
 
 fn without_dot(path: &Utf8Path) -> &Utf8Path {

@@ -125,7 +125,7 @@ fn a_take_over_adopts_neither_a_literal_nor_from_its_own_release_nor_after_a_rot
 #[test]
 fn a_secret_is_adopted_until_it_has_reached_all_its_readers() {
     let bench = one_service(&format!("{KEY}[nodes.n]\ncourier = 'local'\nroot = 'n'\n"));
-    bench.edit("node = 'm'", "nodes = ['m', 'n']");
+    bench.edit("node = \"m\"", "nodes = ['m', 'n']");
     bench.grid(&["push", "--all"]).exits(0);
     let first = key_on(&bench, "n");
     for lost in [".grid", "m"] {
@@ -147,7 +147,7 @@ fn a_secret_is_adopted_until_it_has_reached_all_its_readers() {
         bench.path("n")
     );
     running.file("mesh.toml", &(running.read("mesh.toml") + &joined));
-    running.edit("node = 'm'", "nodes = ['m', 'n']");
+    running.edit("node = \"m\"", "nodes = ['m', 'n']");
     running.grid(&["push", "n", "--take-over"]).exits(0);
     assert_eq!(
         [key_on(&running, "m"), key_on(&bench, "n")],

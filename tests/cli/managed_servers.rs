@@ -340,7 +340,7 @@ fn a_fenced_push_does_not_count_as_a_load() {
     let bench = with_redis(&redis, "");
     std::fs::remove_dir_all(bench.path(".grid")).unwrap();
     bench.grid(&["push", "--all"]).exits(8);
-    bench.edit("root = 'm'", "root = 'test'");
+    bench.edit("root = \"m\"", "root = 'test'");
     for _ in 0..2 {
         let push = bench.grid(&["push", "--all"]);
         push.exits(4).prints("this store has never loaded");

@@ -92,6 +92,7 @@ impl<'a> DirectorySource<'a> {
                 .iter()
                 .map(|pattern| pattern.value.clone())
                 .collect(),
+            has_mode: self.raw.mode.is_some(),
             repositories: listing.repositories,
         });
         draft.empty_submodules.extend(submodules);

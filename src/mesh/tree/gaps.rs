@@ -20,6 +20,7 @@ pub(crate) struct SourceDirectory {
     /// The `path` of its entry. The service's own directory is the empty path.
     pub destination: Utf8PathBuf,
     pub exclude: Vec<String>,
+    pub has_mode: bool,
     /// The directories with a `.git`, relative to the source.
     pub repositories: Vec<String>,
 }

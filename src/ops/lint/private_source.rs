@@ -9,7 +9,7 @@ use crate::compose::includes::exposed_templates;
 use crate::compose::render::private_directories::is_private_by_default;
 use crate::compose::sources::Sources;
 use crate::mesh::{FileContent, Loaded};
-use crate::ops::private_sources::{has_telling_modes, is_reachable};
+use crate::ops::private_sources::{has_declared_mode, has_telling_modes, is_reachable};
 use crate::ops::sources::privacy::Restrictions;
 use crate::ops::text::short_list;
 
@@ -33,8 +33,10 @@ pub(super) fn run(
                 continue;
             };
             let is_exposed = match file.mode {
-                None => !is_refused,
-                Some(mode) => mode.bits() & 0o004 != 0 && loaded.directory_files.contains(path),
+                Some(mode) if has_declared_mode(loaded, service, file, path) => {
+                    mode.bits() & 0o004 != 0 && loaded.directory_files.contains(path)
+                }
+                _ => !is_refused,
             };
             // The sources know the modes of the files that they have read.
             if is_exposed && sources.is_private(path) {
