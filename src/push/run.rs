@@ -13,6 +13,7 @@ use super::failures::{Failures, Problem};
 use super::handover::addresses::advance_notes;
 use super::images::execution::outdated_machines;
 use super::inputs::Inputs;
+use super::keeping::first_loads;
 use super::planner::Planner;
 use super::progress::Progress;
 use super::report::event::Event;
@@ -122,6 +123,7 @@ impl Run<'_> {
         self.minter().prune_identities()?;
         versions::record_versions(self.inputs, &mut self.state, &self.progress.sent)?;
         self.complete_record()?;
+        first_loads::record(&mut self.state);
         if !self.inputs.deploy.works_from_record() {
             confirm_delivered(self.inputs.mesh, &mut self.state);
         }

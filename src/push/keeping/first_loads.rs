@@ -15,7 +15,9 @@ use crate::state::deployed::ServiceEntry;
 use crate::types::{FindingKind, is_loopback};
 
 /// Remembers the providers that machines have acknowledged. The deployed record forgets a removed one.
-pub(super) fn record(state: &mut StoredState<'_>) {
+///
+/// A push ends with this. It also starts with it, for a killed push and for the store of an earlier grid.
+pub(in crate::push) fn record(state: &mut StoredState<'_>) {
     let (deployed, mut names) = (&state.record.deployed, BTreeSet::new());
     for ServiceEntry { service, .. } in state.record.entries() {
         if service.provides.is_some() && deployed.instances(&service.name).next().is_some() {

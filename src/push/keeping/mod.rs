@@ -10,7 +10,7 @@ pub(super) mod connections;
 mod declared_faults;
 mod deployed_mesh;
 mod document_root;
-mod first_loads;
+pub(super) mod first_loads;
 mod frozen_versions;
 pub(crate) mod hotfixes;
 mod inherited_names;

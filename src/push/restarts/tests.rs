@@ -163,7 +163,7 @@ const CHANGES: &[(&str, &str, &str, bool)] = &[
     ("apply = ['true']\nfiles = [{ path = 'a', content = '1' }]", "", "owner = 'daemon'", true),
     (RUN, "", "packages = ['curl']", false),
     (RUN, "", "persist = ['media/']", false),
-    ("run.main = ['a']\nuser = 'shop'", "", "private = false", false),
+    ("run.main = ['a']\nuser = 'shop'", "private = true", "private = false", false),
     (IMAGE, "", "persist = ['/media/']", true),
     (POSTGRESQL, "provides.host = '10.0.1.11'", "provides.host = '10.0.1.1'", true),
     (POSTGRESQL, "", "provides.port = 5433", true),
