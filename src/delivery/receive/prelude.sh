@@ -138,7 +138,7 @@
 #   prefix, daemons             the start of the names of a plain service's units, and those units (read_daemons)
 #   states, unit_*              the states of the watched units (read_watched_units), and one of them (select_state)
 #
-# shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2086,SC2119,SC2120,SC2317,SC3013,SC3043,SC3067
+# shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2086,SC2119,SC2120,SC2317,SC3013,SC3043,SC3066,SC3067
 set -uf
 umask 022
 IFS="
