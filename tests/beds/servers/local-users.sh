@@ -123,7 +123,7 @@ END
   expect ::1 at box sh -c 'getent ahosts db.test | head -n 1 | cut -d" " -f1'
   local MESH=$B/named
   declare_mesh named box
-  edit '/^packages/d; s/"127.0.0.1"/"db.test", shared = true/; $a packages = ["python3-redis"]\nrun.idle = ["sleep", "infinity"]'
+  edit '/^packages/d; s/"127.0.0.1"/"db.test", tls = false, shared = true/; $a packages = ["python3-redis"]\nrun.idle = ["sleep", "infinity"]'
   grid 0 push box
   says "logged in to cache as app"
   grid 0 exec --service app -- python3 -c 'import os, redis
