@@ -363,7 +363,7 @@ other_machines() {
   rm "$B/bin/nc"
   without bash nc
   expect 6 grep -c "^note: .* has an untested login .*neither bash nor nc" "$OUT"
-  edit 's/host = "127.0.0.1"/host = "db.invalid"/'
+  edit 's/host = "127.0.0.1"/host = "db.invalid", tls = false/'
   grid 0 push --all
   silent "db.invalid"
   seen "nc replaced bash, --all took one machine for each account, and a local machine tested only a loopback host"

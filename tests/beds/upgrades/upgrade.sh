@@ -53,7 +53,9 @@ says "ports open to every network: 5432"
 sed -i 's/^.defaults.$/&\nfirewall = false/' "$MESH/mesh.toml"
 grid 0 plan
 says "restart app"
-grid 0 push --all
+grid 4 push --all
+says "\`private = true\` in [services.app]"
+sed -i 's/^.services.app.$/&\nprivate = true/' "$MESH/mesh.toml"
 grid 0 push --all
 grid 0 status --probe --exit-code
 expect "$before" all_starts
