@@ -1,7 +1,10 @@
 # Finds the servers that listened to the network before this mesh came. They may have clients that grid does not know.
 #
-# $request_default_ports has a line for each port: "PORT:SERVICE" if a listener stops that service, "PORT:" if an earlier
-# release has closed the port, and otherwise "PORT".
+# $request_default_ports has a line for each port:
+#
+#   PORT           a listener keeps the port open
+#   PORT:SERVICE   a listener stops the delivery of that service
+#   PORT:          an earlier release has closed the port, so only a listener that was noted then counts
 
 # An address is in hexadecimal, with the bytes of each word reversed.
 listens_to_network() {

@@ -284,6 +284,11 @@ changes_user() {
 	read_user "$releases/$new"
 	[ "$user" != "$old_user" ]
 }
+# An $owner without a group gets its login group.
+own_data_directory() {
+	chown -- "$owner:" "$root/data/$svc" 2>/dev/null ||
+		chown -- "$owner" "$root/data/$svc"
+}
 # Gives the data of $svc to its owner in release $1.
 own_data() {
 	# A failed attempt leaves the file $unowned, as does a restore if the owner did not exist yet.
@@ -295,7 +300,7 @@ own_data() {
 	{
 		[ ! -f "$releases/$1/commands/$svc/user" ] && [ ! -f "$unowned" ] || each_persistent "$releases/$1" give_to_user
 		[ "$is_given" ] || true >"$unowned"
-		{ chown -- "$owner:" "$root/data/$svc" 2>/dev/null || chown -- "$owner" "$root/data/$svc"; } && [ "$is_given" ] && rm -f "$unowned"
+		own_data_directory && [ "$is_given" ] && rm -f "$unowned"
 	} 2>&6 || read_error || fail persist "$svc" "failed to give the persistent data to $owner: $error" root-io
 }
 own_new_data() { own_data "$new"; }

@@ -8,7 +8,10 @@ is_first_load=
 case $rows in *"#first-load") is_first_load=1 rows=$(printf %s "${rows%"#first-load"}") ;; esac
 # Precedes every change of a first load. $1 has the open accounts with the mark that are not as listed.
 refuse_other_store() {
-	[ -z "$1" ] || fail "this store has never loaded $mark, but its server has open accounts: $(printf %.400s "$1" | tr '\n' ' ')"
+	if [ "$1" ]; then
+		names=$(printf %.400s "$1" | tr '\n' ' ')
+		fail "this store has never loaded $mark, but its server has open accounts: $names"
+	fi
 	echo grid-unclaimed
 }
 

@@ -33,14 +33,18 @@ list_sql() {
 		"COPY listed FROM STDIN (DELIMITER ' ');" ${rows:+"$rows"} '\.'
 }
 examine_first_load() {
-	others=$(printf '%s\n' "$session_sql" "$(list_sql)" "SELECT 'other', rolname FROM marked WHERE purpose = 'login' AND rolcanlogin
-  AND (rolname, split_part(detail, '<', 1)) NOT IN (SELECT login, left(encode(sha256(convert_to(verifier, 'UTF8')), 'hex'), 16) FROM listed) ORDER BY 2;" | "$@") || exit
+	others_sql="SELECT 'other', rolname FROM marked
+  WHERE purpose = 'login' AND rolcanlogin AND (rolname, split_part(detail, '<', 1)) NOT IN (
+    SELECT login, left(encode(sha256(convert_to(verifier, 'UTF8')), 'hex'), 16) FROM listed)
+  ORDER BY rolname;"
+	others=$(printf '%s\n' "$session_sql" "$(list_sql)" "$others_sql" | "$@") || exit
 	refuse_other_store "$(tagged other "$others")"
 }
 
 # Sets $tasks to the output of accounts.sql.
 reconcile_accounts() {
-	tasks=$(printf '%s\n' "$settings_sql" "$session_sql" "$(list_sql)" "$close_sql" "$accounts_sql" "$warnings_sql" '\echo end' |
+	tasks=$(printf '%s\n' "$settings_sql" "$session_sql" "$(list_sql)" \
+		"$close_sql" "$accounts_sql" "$warnings_sql" '\echo end' |
 		"$@" -v template="$template" -v pooler="$pooler" -v require_tls="$require_tls" -v replicas="$replicas" -v dropping="$dropping" \
 			-v inherited="$inherited") || exit
 	case $tasks in *end) ;; *) fail "psql stopped before the last statement" ;; esac

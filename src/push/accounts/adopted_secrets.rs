@@ -14,7 +14,7 @@ use crate::push::planner::Planner;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::push::stored_state::StoredState;
-use crate::store::{Change, State};
+use crate::store::State;
 use crate::types::{Digest, FindingKind, NodeName, Secret, SecretName, ServiceName};
 
 const ADOPT_SECRETS: ActionKind = ActionKind {
@@ -222,13 +222,6 @@ impl Step for AdoptSecrets {
             .accounts
             .adopted_secrets
             .extend(adopted.keys().cloned());
-        let changes = adopted.clone().into_iter();
-        (run.state).commit(
-            changes
-                .map(|(name, value)| Change::Secret(name, value))
-                .collect(),
-        )?;
-        run.state.edit().provisions.secrets.extend(adopted);
-        Ok(())
+        run.minter().store_secrets(adopted)
     }
 }

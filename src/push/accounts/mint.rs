@@ -6,6 +6,7 @@ use crate::mesh::tunnel::TUNNEL_SECRET;
 use crate::mesh::web::{ACME_ACCOUNT, Tls};
 use crate::provision;
 use crate::provision::ProvisionId;
+use crate::provision::secrets::GeneratedSecrets;
 use crate::push::PushError;
 use crate::push::inputs::Inputs;
 use crate::push::report::event::Event;
@@ -88,14 +89,17 @@ impl Minter<'_, '_> {
         }
         if !minted.is_empty() {
             super::adopted_secrets::mark_provisional(self.inputs.mesh, &minted, self.state);
-            let changes = minted.clone().into_iter();
-            self.state.commit(
-                changes
-                    .map(|(name, value)| Change::Secret(name, value))
-                    .collect(),
-            )?;
-            self.state.edit().provisions.secrets.extend(minted);
+            self.store_secrets(minted)?;
         }
+        Ok(())
+    }
+
+    /// Commits the values of generated secrets, and then uses them.
+    pub(super) fn store_secrets(&mut self, secrets: GeneratedSecrets) -> Result<(), PushError> {
+        let changes = secrets.clone().into_iter();
+        let changes = changes.map(|(name, value)| Change::Secret(name, value));
+        self.state.commit(changes.collect())?;
+        self.state.edit().provisions.secrets.extend(secrets);
         Ok(())
     }
 
