@@ -1,5 +1,8 @@
 //! The faults that a valid declaration shows by itself. `grid check` fails on them, and a push holds their service back.
 
+pub(crate) mod declared_commands;
+pub(crate) mod references;
+
 use std::collections::BTreeMap;
 
 use super::env_text::unexpanded_variable;

@@ -9,7 +9,6 @@ mod certificate_limits;
 mod clear_text;
 mod clients;
 mod daemons;
-mod declared_commands;
 mod declared_files;
 mod drain;
 mod engines;
@@ -44,11 +43,11 @@ use std::sync::Arc;
 
 use camino::Utf8Path;
 
-use self::declared_commands::{all_commands, secret_commands};
 use self::haproxy_files::Scan;
 pub(crate) use self::loopback::servers_left_open;
 pub(super) use self::persist::unsaved_mounts;
 use crate::compose::sources::Sources;
+use crate::mesh::faults::declared_commands::{self, all_commands, secret_commands};
 use crate::mesh::{Loaded, Service};
 
 /// Runs every lint and returns one message per finding.
@@ -148,9 +147,9 @@ fn ineffective_settings(directory: &Utf8Path, loaded: &Loaded, scan: Scan) -> Ve
     let mesh = &loaded.mesh;
     let mut groups = vec![shell_syntax::run(&secret_commands(mesh))];
     for service in mesh.services.values() {
-        let commands = all_commands(loaded, service);
+        let commands = all_commands(mesh, service);
         groups.push(unrendered::files(directory, loaded, service));
-        groups.push(unrendered::commands(&commands));
+        groups.push(unrendered::commands(mesh, service, &commands));
         groups.push(shell_syntax::run(&commands));
         groups.extend(scripts::run(directory, service));
     }
@@ -170,7 +169,7 @@ fn ineffective_settings(directory: &Utf8Path, loaded: &Loaded, scan: Scan) -> Ve
 
 /// The notes that may explain a failure of a service's commands, grouped by lint.
 fn lint_service(loaded: &Loaded, service: &Service) -> [Vec<String>; 6] {
-    let all = all_commands(loaded, service);
+    let all = all_commands(&loaded.mesh, service);
     [
         // A literal `$` may be intended, so no push warns of one beforehand.
         all.iter().filter_map(shell_expansion::run).collect(),

@@ -71,6 +71,8 @@ pub(crate) enum InvalidValue {
     TooLarge,
     #[error("the value is not valid UTF-8")]
     NotText,
+    #[error("the value has a NUL byte, as text in UTF-16 does; save it as UTF-8")]
+    HasNul,
 }
 
 pub(crate) fn is_stored(mesh: &Mesh, secret: &SecretName) -> bool {
@@ -82,8 +84,11 @@ pub(crate) fn stored_value(input: &[u8]) -> Result<Secret, InvalidValue> {
     if input.len() > MAX_STORED_BYTES {
         return Err(InvalidValue::TooLarge);
     }
+    if input.contains(&0) {
+        return Err(InvalidValue::HasNul);
+    }
     let text = std::str::from_utf8(input).map_err(|_| InvalidValue::NotText)?;
-    let value = without_line_end(text);
+    let value = without_line_end(text).without_byte_order_mark();
     if value.expose().is_empty() {
         return Err(InvalidValue::Empty);
     }

@@ -132,6 +132,12 @@ impl Deployed {
         self.instances.get(name).into_iter().flatten()
     }
 
+    /// The digest of the value of `secret` in each instance that reads it. `None` where that cannot be told.
+    pub fn digests_of(&self, secret: &SecretName) -> impl Iterator<Item = Option<Digest>> {
+        let notes = self.instances.values().flat_map(BTreeMap::values);
+        notes.filter_map(move |note| note.secrets.get(secret).copied())
+    }
+
     /// Takes in the releases that the machines have acknowledged. Returns the services whose entry has changed.
     pub fn acknowledge(&mut self, fleet: &Fleet) -> BTreeSet<ServiceName> {
         let mut changed = BTreeSet::new();

@@ -14,6 +14,9 @@ use super::RandomSource;
 /// Entropy of a minted secret. Must be at least 160 bits.
 const SECRET_BYTES: usize = 32;
 
+/// Windows programs put it at the start of a text file.
+const BYTE_ORDER_MARK: char = '\u{feff}';
+
 /// A secret string.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(Zeroizing<String>);
@@ -39,6 +42,14 @@ impl Secret {
     /// The plain text.
     pub fn expose(&self) -> &str {
         &self.0
+    }
+
+    pub(crate) fn has_byte_order_mark(&self) -> bool {
+        self.0.starts_with(BYTE_ORDER_MARK)
+    }
+
+    pub(crate) fn without_byte_order_mark(&self) -> Self {
+        Self::new(self.0.trim_start_matches(BYTE_ORDER_MARK).to_owned())
     }
 }
 

@@ -3,8 +3,11 @@
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::process::Stdio;
 
+use grid::testing::store::Identity;
+use grid::testing::types::crypto::AgeRecipient;
+
 use crate::support::schema::hold;
-use crate::support::{Bench, Seen, one_service};
+use crate::support::{Bench, Seen, a_push_that_applies, go_on, one_service, three_machines};
 
 fn bench() -> Bench {
     let bench = one_service(
@@ -55,6 +58,104 @@ fn a_value_is_delivered_and_appears_nowhere_else() {
         assert!(!is_clear || path.starts_with(bench.path("m")), "{path:?}");
     }
     bench.grid(&["history"]).prints("secret set pay");
+}
+
+#[test]
+fn keeping_versions_is_advised_only_for_a_secret_that_is_deployed() {
+    let bench = bench();
+    set(&bench, "first").exits(0).prints("`grid push --behind`");
+    deployed(&bench);
+    bench.edit("pay = {", "mail.stored = true\npay = {");
+    bench.file("key.j2", "{{ secrets.pay }} {{ secrets.mail }}");
+    let new = bench.grid_reading(b"third", &["secret", "set", "mail"]);
+    new.exits(0).prints("`grid push --behind`");
+    set(&bench, "second").prints("`grid push --keep-versions`");
+    bench.grid(&["push", "--keep-versions"]).exits(0);
+    assert_eq!(bench.read("m/current/services/app/key"), "second");
+}
+
+#[test]
+fn setting_a_value_can_wait_for_a_push() {
+    let bench = three_machines();
+    let declaration = bench.read("mesh.toml") + "\n[secrets.pay]\nstored = true\n";
+    bench.file("mesh.toml", &declaration);
+    let mut push = a_push_that_applies(&bench);
+    set(&bench, "value").exits(7);
+    bench.file("value", "value");
+    let mut waiting = bench.command(&["secret", "set", "pay", "--wait"]);
+    waiting.stdin(std::fs::File::open(bench.path("value")).unwrap());
+    let mut waiting = waiting.stderr(Stdio::piped()).spawn().unwrap();
+    let mut notes = BufReader::new(waiting.stderr.take().unwrap()).lines();
+    assert!(notes.any(|line| line.unwrap().contains("waiting")));
+    go_on(&bench);
+    assert!(push.wait().unwrap().success() && waiting.wait().unwrap().success());
+    bench.grid(&["secret", "list"]).prints("pay  set");
+}
+
+#[test]
+fn a_byte_order_mark_is_removed_from_the_input() {
+    let bench = bench();
+    set(&bench, "\u{feff}value\r\n").exits(0);
+    assert_eq!(deployed(&bench), "value");
+}
+
+/// Moves the secret from the store to a file with this content.
+fn encrypt(bench: &Bench, content: &str) {
+    let public = Identity::read(&bench.path("../config/grid/identity.txt"))
+        .unwrap()
+        .public();
+    let recipient: AgeRecipient = public.parse().unwrap();
+    let sealed = age::encrypt(&recipient, content.as_bytes()).unwrap();
+    std::fs::write(bench.path("pay.age"), sealed).unwrap();
+    let declaration = bench.read("mesh.toml");
+    bench.file(
+        "mesh.toml",
+        &declaration.replace("stored = true", "file = 'pay.age'"),
+    );
+}
+
+#[test]
+fn a_new_value_in_a_file_is_refused_if_it_has_a_byte_order_mark() {
+    let bench = bench();
+    bench.edit(
+        "[secrets]",
+        "[services.other]\nnode = 'm'\nenv.A = 'one'\n[secrets]",
+    );
+    set(&bench, "creates the identity").exits(0);
+    encrypt(&bench, "\u{feff}first\r\n");
+    let refused = bench.grid(&["push", "m"]).exits(4);
+    refused.prints("secret pay starts with a byte order mark");
+    assert!(!bench.path("m/current/services/app").exists());
+    encrypt(&bench, "first\r\n");
+    assert_eq!(deployed(&bench), "first");
+
+    encrypt(&bench, "\u{feff}second");
+    bench.edit("'one'", "'two'");
+    for push in ["m", "--keep-versions"] {
+        bench
+            .grid(&["push", push])
+            .exits(4)
+            .prints("byte order mark");
+        assert_eq!(bench.read("m/current/services/app/key"), "first");
+    }
+    let other = || bench.read("m/current/services/other/other.env");
+    assert!(other().contains("two"));
+    bench.grid(&["rollback", "other", "--yes"]).exits(4);
+    assert!(other().contains("one"));
+    assert_eq!(bench.read("m/current/services/app/key"), "first");
+}
+
+/// No push of this grid deploys such a file, so a command delivers the value first.
+#[test]
+fn a_deployed_value_keeps_its_byte_order_mark() {
+    let bench = bench();
+    bench.file("plain", "\u{feff}value");
+    bench.edit("stored = true", "command = ['cat', 'plain']");
+    assert_eq!(deployed(&bench), "\u{feff}value");
+    bench.edit("command = ['cat', 'plain']", "stored = true");
+    encrypt(&bench, "\u{feff}value");
+    bench.file("key.j2", "{{ secrets.pay }}!");
+    assert_eq!(deployed(&bench), "\u{feff}value!");
 }
 
 #[test]
@@ -111,6 +212,9 @@ fn invalid_input_is_refused_without_repeating_it() {
     for (input, cause) in [
         (&b"\n"[..], "is empty"),
         (&b"\xff"[..], "not valid UTF-8"),
+        ("\u{feff}\r\n".as_bytes(), "is empty"),
+        (&b"k\0e\0y\0"[..], "NUL byte"),
+        (&b"\xff\xfek\0e\0y\0"[..], "UTF-16"),
         (&vec![b'a'; 64 * 1024 + 1][..], "limit of 64 KiB"),
     ] {
         let refused = bench.grid_reading(input, &["secret", "set", "pay"]);

@@ -1,4 +1,4 @@
-//! Values of `env` that a shell or Compose would expand.
+//! Values of `env`, commands, contents and variables with references that grid does not expand.
 
 use crate::support::{Bench, one_service};
 
@@ -105,4 +105,102 @@ fn raw_around_an_unchanged_value_is_no_new_version() {
         bench.grid(&["push", "m"]).exits(0);
         assert!(delivered(&bench).contains("HOME"));
     }
+}
+
+/// A service with a secret, an account and `env`, and these keys.
+fn with_references(keys: &str) -> Bench {
+    one_service(&format!(
+        "env.JWT = '{{{{ secrets.key }}}}'\nconsumes = ['db']\n{keys}\n\
+         [services.db]\nnode = 'm'\nprovides.kind = 'postgresql'\n[secrets]\nkey.generate = 32\napi-token.generate = 32"
+    ))
+}
+
+#[test]
+fn literal_text_is_a_fault_only_if_it_names_something_declared() {
+    let content = |text: &str| format!("files = [{{ path = 'a', content = \"{text}\" }}]");
+    let variable =
+        |read: &str| format!("env.A = '{read}'\n[vars]\nb = 1\na.x = ['{{{{ secrets.key }}}}']");
+    for (keys, named) in [
+        (content("key={{ secrets.key }}"), Some("secrets.key")),
+        (
+            content("{# {{secrets['api-token']|trim}}"),
+            Some("secrets.api-token"),
+        ),
+        (
+            content("{{ .A }} {{ bindings.db.uri }}"),
+            Some("bindings.db"),
+        ),
+        (content("{{ env.JWT }}"), Some("env.JWT")),
+        (
+            content("${{ secrets.OTHER }} {{ bindings.other }} $JWT"),
+            None,
+        ),
+        (variable("{{ vars.a.x[0] }}"), Some("secrets.key")),
+        (variable("{{ vars.b }}"), None),
+        (
+            "apply = ['sh', '-c', 'echo {{ secrets.key }}']".into(),
+            Some("secrets.key"),
+        ),
+        ("run.a = ['serve', '$JWT']".into(), Some("$JWT")),
+        (
+            "run.a = ['serve', '-c', 'a.conf', '--key=${JWT}']".into(),
+            Some("$JWT"),
+        ),
+        (
+            "migrate = ['psql', '$DATABASE_URL']".into(),
+            Some("$DATABASE_URL"),
+        ),
+        (
+            "build = ['env', 'T=$API_TOKEN', 'true']".into(),
+            Some("$API_TOKEN"),
+        ),
+        (
+            "run.a = ['serve', '$OTHER', '$JWT_2', 'a$JWT', '$JWT/a']".into(),
+            None,
+        ),
+        ("run.a = ['bash', '-ec', 'A=$JWT']".into(), None),
+        ("run.a = ['php', '-r', '$JWT = 1; $a=$JWT;']".into(), None),
+        ("apply = ['envsubst', '$JWT']".into(), None),
+    ] {
+        let checked = with_references(&keys).grid(&["check"]);
+        assert_eq!(checked.code(), named.map_or(0, |_| 3), "{}", checked.all());
+        if let Some(name) = named {
+            checked.prints(&format!("refers to {name}, but"));
+        }
+    }
+}
+
+#[test]
+fn a_version_with_a_literal_reference_waits_and_a_rollback_does_not() {
+    let bench = one_service(
+        "env.JWT = '{{ secrets.key }}'\nbuild = ['touch', 'first']\n\
+         [services.other]\nnode = 'm'\nenv.A = 'one'\n[secrets]\nkey.command = ['echo', 'swordfish']",
+    );
+    let has = |name: &str| bench.path("m/current/services/app").join(name).exists();
+    bench.grid(&["push", "m"]).exits(0);
+    bench.edit("first", "second");
+    bench.grid(&["push", "m"]).exits(0);
+    bench.edit("'one'", "'two'");
+    for (old, new) in [
+        ("second", "{{ secrets.key }}"),
+        ("'touch', '{{ secrets.key }}", "'touch', '$JWT"),
+    ] {
+        bench.edit(old, new);
+        let refused = bench
+            .grid(&["push", "m"])
+            .exits(4)
+            .prints("`build` of app refers to");
+        assert!(has("second") && !refused.all().contains("template expression"));
+    }
+    assert!(
+        bench
+            .read("m/current/services/other/other.env")
+            .contains("two")
+    );
+    bench.grid(&["rollback", "app", "--yes"]).exits(0);
+    assert!(has("first"));
+
+    bench.edit("'touch', '$JWT'", r#""sh", "-c", 'exec touch "$JWT"'"#);
+    bench.grid(&["push", "m"]).exits(0);
+    assert!(has("swordfish"));
 }

@@ -10,6 +10,7 @@ use zeroize::Zeroizing;
 
 use super::change::commit;
 use crate::cli::context::Context;
+use crate::cli::duration::parse_wait;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::Line;
 use crate::cli::view::Changed;
@@ -39,14 +40,17 @@ enum Action {
     #[command(after_help = "Examples:\n  \
         grid secret set mail-password       prompt for the value, without echo\n  \
         grid secret set tls-key < key.pem   read it from a file\n\n\
-        The value is text of up to 64 KiB, and one trailing newline is removed. It replaces any earlier value, and \
-        the next push delivers it.")]
+        The value is text of up to 64 KiB, and a byte order mark and one trailing newline are removed. It replaces \
+        any earlier value, and the next push delivers it.")]
     Set {
         /// A secret that is declared with `stored = true`
         name: String,
         // Accepted only because clap's error would repeat the value.
         #[arg(hide = true)]
         value: Vec<String>,
+        /// Wait up to TIME for a push to finish (10m if TIME is omitted)
+        #[arg(long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = parse_wait)]
+        wait: Option<Duration>,
     },
     /// List the stored secrets, without their values
     #[command(after_help = "Example:\n  grid secret list")]
@@ -55,8 +59,8 @@ enum Action {
 
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
     match arguments.action {
-        Action::Set { name, value } if value.is_empty() && !name.contains('=') => {
-            set(context, &name)
+        Action::Set { name, value, wait } if value.is_empty() && !name.contains('=') => {
+            set(context, &name, wait.unwrap_or_default())
         }
         Action::Set { .. } => Err(CommandError::usage(
             "a secret's value cannot be an argument, because other users can see those",
@@ -66,12 +70,12 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     }
 }
 
-fn set(context: &mut Context, name: &str) -> crate::cli::Result {
+fn set(context: &mut Context, name: &str, wait: Duration) -> crate::cli::Result {
     let (folder, loaded) = context.declaration()?;
     let secret = declared(&loaded.mesh, name)?;
     // Read first, so that a prompt does not hold the lock.
     let value = read_value(context, &secret)?;
-    let writing = context.writing_to(folder, loaded, "secret set", Duration::ZERO)?;
+    let writing = context.writing_to(folder, loaded, "secret set", wait)?;
     let change = Change::StoredSecret(secret.clone(), value);
     let changed = Changed::SetSecret { secret };
     commit(context, writing, vec![change], vec![changed])

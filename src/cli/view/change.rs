@@ -227,13 +227,15 @@ impl ChangeView {
                 let consumes = entry.is_some_and(|one| one.consumes.contains_key(provider));
                 return has_run(provider) && (*by_hand || (consumes && has_run(consumer)));
             }
+            if let Changed::SetSecret { secret } = changed {
+                return deployed.digests_of(secret).next().is_some();
+            }
             matches!(
                 changed,
                 Changed::Rotated { .. }
                     | Changed::RotatedSecret { .. }
                     | Changed::Revoked { .. }
                     | Changed::AlreadyRevoked { .. }
-                    | Changed::SetSecret { .. }
             )
         };
         !self.changed.is_empty() && self.changed.iter().all(is_credential)

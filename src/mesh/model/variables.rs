@@ -31,6 +31,12 @@ impl Variables {
         tags.chain(self.nodes.get(&node.name))
     }
 
+    /// The values of all layers.
+    pub(crate) fn values(&self) -> impl Iterator<Item = &serde_json::Value> {
+        let overrides = self.tags.values().chain(self.nodes.values());
+        overrides.chain([&self.global]).flat_map(Values::values)
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.global.is_empty() && self.tags.is_empty() && self.nodes.is_empty()
     }

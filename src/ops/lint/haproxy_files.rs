@@ -16,7 +16,7 @@ pub(super) enum Scan {
 }
 
 pub(super) fn read(directory: &Utf8Path, loaded: &Loaded, service: &Service, scan: Scan) -> String {
-    let commands = all_commands(loaded, service);
+    let commands = all_commands(&loaded.mesh, service);
     let words = commands.iter().flat_map(|(.., command)| command.words());
     let names: Vec<_> = words
         .flat_map(|word| word.split([' ', '/']))

@@ -1,9 +1,8 @@
 //! Warns about shell expansions in commands, which run without a shell.
 
-use super::declared_commands::{DeclaredCommand, program};
+use super::declared_commands::DeclaredCommand;
+use crate::mesh::faults::references::{has_expanding_program, is_script_option};
 
-/// Programs that interpret `$` themselves or pass their arguments to a shell.
-const EXPANDING_PROGRAMS: [&str; 7] = ["awk", "envsubst", "gawk", "jq", "make", "perl", "ssh"];
 /// The environment variable that corresponds to `{release}`.
 const RELEASE: &str = "$GRID_RELEASE";
 
@@ -20,10 +19,7 @@ pub(super) fn run((key, owner, command): &DeclaredCommand<'_>) -> Option<String>
 }
 
 fn first_expansion(words: &[String]) -> Option<&str> {
-    if words
-        .iter()
-        .any(|argument| EXPANDING_PROGRAMS.contains(&program(argument)))
-    {
+    if has_expanding_program(words) {
         return None;
     }
     literal_arguments(words).find_map(|argument| expansion_in(argument))
@@ -31,15 +27,9 @@ fn first_expansion(words: &[String]) -> Option<&str> {
 
 /// The arguments before an option such as `-c`, which introduces a script.
 pub(super) fn literal_arguments(words: &[String]) -> impl Iterator<Item = &String> {
-    let is_script = |argument: &str| {
-        let letters = argument
-            .strip_prefix('-')
-            .and_then(|rest| rest.strip_suffix('c'));
-        letters.is_some_and(|letters| letters.chars().all(|c| c.is_ascii_lowercase()))
-    };
     words
         .iter()
-        .take_while(move |argument| !is_script(argument))
+        .take_while(|argument| !is_script_option(argument))
 }
 
 /// Finds a variable, a command substitution or a leading `~/`.

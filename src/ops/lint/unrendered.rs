@@ -1,4 +1,6 @@
 //! Warns about template expressions in settings, commands and files that are not rendered.
+//!
+//! An expression that names a declared secret or a consumed provider is a fault instead, except in a setting.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +10,8 @@ use toml::Value;
 use super::declared_commands::DeclaredCommand;
 use super::declared_files::{path_text, small_text};
 use crate::compose::templates::{looks_like_template, uses_template_variables};
-use crate::mesh::{FileContent, FileDeclaration, FileMode, Loaded, Service};
+use crate::mesh::faults::references::named_in_expression;
+use crate::mesh::{FileContent, FileDeclaration, FileMode, Loaded, Mesh, Service};
 use crate::ops::text::short_list;
 
 const TEMPLATE_EXTENSIONS: [&str; 3] = ["j2", "jinja", "jinja2"];
@@ -24,7 +27,7 @@ pub(super) fn settings(directory: &Utf8Path, loaded: &Loaded) -> Option<String> 
         .filter(|text| text.contains("{{"))
         .filter_map(|text| text.parse().ok())
     {
-        search(&Value::Table(table), &[], &mut found);
+        search(&loaded.mesh, &Value::Table(table), &[], &mut found);
     }
     (!found.is_empty()).then(|| {
         format!(
@@ -34,7 +37,7 @@ pub(super) fn settings(directory: &Utf8Path, loaded: &Loaded) -> Option<String> 
     })
 }
 
-fn search(value: &Value, path: &[&str], found: &mut BTreeSet<String>) {
+fn search(mesh: &Mesh, value: &Value, path: &[&str], found: &mut BTreeSet<String>) {
     let text = match (value, path) {
         // These have their own notes, or are rendered.
         (
@@ -48,14 +51,23 @@ fn search(value: &Value, path: &[&str], found: &mut BTreeSet<String>) {
             | ["services", _, "files", "content" | "link"],
         ) => return,
         (Value::Table(table), _) => {
-            return table
-                .iter()
-                .for_each(|(key, value)| search(value, &[path, &[key.as_str()]].concat(), found));
+            return table.iter().for_each(|(key, value)| {
+                search(mesh, value, &[path, &[key.as_str()]].concat(), found)
+            });
         }
-        (Value::Array(items), _) => return items.iter().for_each(|item| search(item, path, found)),
+        (Value::Array(items), _) => {
+            return items
+                .iter()
+                .for_each(|item| search(mesh, item, path, found));
+        }
         (Value::String(text), _) if text.contains("{{") => text,
         _ => return,
     };
+    let mut services = mesh.services.values();
+    if path.contains(&"vars") && services.any(|one| named_in_expression(mesh, one, text).is_some())
+    {
+        return;
+    }
     // Ansible renders one variable inside another. Other settings may hold the templates of other programs.
     if uses_template_variables(text) || (path.contains(&"vars") && looks_like_template(text)) {
         found.insert(format!("`{}`", path.join(".")));
@@ -63,12 +75,16 @@ fn search(value: &Value, path: &[&str], found: &mut BTreeSet<String>) {
 }
 
 /// Commands that contain template expressions, which are not rendered.
-pub(super) fn commands(commands: &[DeclaredCommand<'_>]) -> Vec<String> {
+pub(super) fn commands(
+    mesh: &Mesh,
+    service: &Service,
+    commands: &[DeclaredCommand<'_>],
+) -> Vec<String> {
     let templated = commands.iter().filter(|(_, _, command)| {
-        command
-            .words()
-            .iter()
-            .any(|argument| uses_template_variables(argument))
+        command.words().iter().any(|argument| {
+            uses_template_variables(argument)
+                && named_in_expression(mesh, service, argument).is_none()
+        })
     });
     templated.map(|(key, owner, _)| {
         format!(
@@ -88,6 +104,7 @@ pub(super) fn files(directory: &Utf8Path, loaded: &Loaded, service: &Service) ->
             "`link` of {} of {name} is not rendered, so its template expression becomes part of the link's target",
             path_text(&file.path)
         )),
+        FileContent::Inline(text) if named_in_expression(&loaded.mesh, service, text).is_some() => None,
         FileContent::Inline(text) if looks_like_template(text) => Some(format!(
             "`content` of {} of {name} contains a template expression but is not rendered: move the text to a file \
              and use `template`",

@@ -16,7 +16,9 @@ pub(crate) mod hotfixes;
 mod inherited_names;
 mod kept_service;
 mod left_out;
+mod literal_references;
 mod managed_tls;
+mod marked_secrets;
 mod open_directories;
 mod open_paths;
 mod open_ports;
@@ -43,6 +45,7 @@ use self::refusals::{Effect, Refusal};
 use self::restrictions::Obstacle;
 use super::DeployOptions;
 use super::cached_state::ScheduleInput;
+use super::deployed::notes::CurrentSecrets;
 use super::stored_state::StoredState;
 use crate::compose::schedule::Restrictions;
 use crate::compose::sources::Sources;
@@ -169,6 +172,16 @@ impl<'a> Keeping<'a> {
                 inputs.takes_over,
             ));
             holds.extend(renamed_variables::find(mesh, state));
+            let secrets = CurrentSecrets {
+                mesh,
+                state,
+                sources: inputs.sources.as_ref(),
+            };
+            holds.extend(marked_secrets::find(
+                secrets,
+                &state.record.deployed,
+                Some(&composer),
+            ));
             holds.extend(inherited_names::refusals(&state.world(mesh)));
             absent::record_exposures(&[mesh], state);
             let absent = Absent::find(mesh, false, state);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::absent::Absent;
-use super::{clear_text, document_root, open_paths, shared_redis};
+use super::{clear_text, document_root, literal_references, open_paths, shared_redis};
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
@@ -19,6 +19,7 @@ const RULES: &[Rule] = &[
     |_, _, deploy, _| deploy.refusals.clone(),
     |_, world, deploy, _| super::first_loads::refusals(world, deploy),
     |_, world, _, _| super::declared_faults::in_versions(world.mesh),
+    |composer, world, _, _| literal_references::find(composer, world.mesh),
     |_, world, _, absent| clear_text::find(world, absent),
     |_, world, _, absent| shared_redis::shared_queues(world, absent),
     |composer, world, _, _| document_root::find(composer, world),
@@ -29,12 +30,14 @@ const RULES: &[Rule] = &[
 pub(crate) fn of_declaration(mesh: &Mesh, sources: Arc<dyn Sources>) -> Vec<Refusal> {
     let (provisions, fleet, absent) = Default::default();
     let world = World::new(mesh, &provisions, &fleet);
+    let composer = Composer::new(mesh, sources);
     [
         super::declared_faults::all(mesh),
+        literal_references::find(&composer, mesh),
         clear_text::find(&world, &absent),
         super::managed_tls::find(mesh, |_| None, false),
         shared_redis::shared_queues(&world, &absent),
-        document_root::find(&Composer::new(mesh, sources), &world),
+        document_root::find(&composer, &world),
         open_paths::find(&world, &absent),
     ]
     .concat()

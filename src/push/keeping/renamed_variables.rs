@@ -128,7 +128,7 @@ fn refusal(mesh: &Mesh, state: &StoredState<'_>, service: &Service) -> Option<Re
     })
 }
 
-fn bindings<'a>(
+pub(super) fn bindings<'a>(
     mesh: &Mesh,
     consumer: &Service,
     provider: impl Fn(&ServiceName) -> Option<&'a Service>,

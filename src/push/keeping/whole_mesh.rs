@@ -1,16 +1,18 @@
 //! Keeps every service, for a push that works from the deployed record. A few may still need the checkout's version.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::absent::{Absent, record_exposures};
 use super::deployed_mesh::{DeployedMesh, drop_dangling_names};
 use super::kept_service::{self, Course, KeptService};
-use super::refusals::{self, Effect};
+use super::refusals::{self, Effect, Refusal};
 use super::secrets::reads_unreadable_secret;
 use super::selection::with_routes;
-use super::{Checkout, Keeping, Scope, connections, frozen_versions, managed_tls};
-use crate::compose::is_equivalent;
+use super::{Checkout, Keeping, Scope, connections, frozen_versions, managed_tls, marked_secrets};
+use crate::compose::{is_equivalent, with_recorded};
 use crate::mesh::{CheckoutState, Mesh, Service};
+use crate::push::deployed::notes::CurrentSecrets;
 use crate::push::stored_state::StoredState;
 use crate::push::versions::{Catalog, missing_file};
 use crate::store::StoreError;
@@ -78,6 +80,7 @@ pub(super) fn keep_all(
             found.extend(frozen_versions::of_stopped(checkout, state));
         }
         found.extend(clear);
+        found.extend(of_marked_secrets(&mesh, inputs, state));
         let absent = Absent::find(&mesh, deploy.recovers, state);
         found.extend(refusals::of_record(&state.world(&mesh), deploy, &absent));
         keeping.refusals = found;
@@ -97,6 +100,26 @@ pub(super) fn keep_all(
     keeping.frozen = (unrecorded.chain(refused.map(|one| &one.service)).cloned()).collect();
     (keeping.services, keeping.deployed) = (kept, Some(mesh));
     Ok(())
+}
+
+/// Neither a recovery nor the service of a rollback waits for a secret.
+fn of_marked_secrets(mesh: &Mesh, inputs: &Checkout<'_>, state: &StoredState<'_>) -> Vec<Refusal> {
+    if inputs.deploy.recovers {
+        return Vec::new();
+    }
+    let sources = with_recorded(mesh, Arc::clone(inputs.sources));
+    let secrets = CurrentSecrets {
+        mesh,
+        state,
+        sources: sources.as_ref(),
+    };
+    let mut refusals = marked_secrets::find(secrets, &state.record.deployed, None);
+    for refusal in &mut refusals {
+        if inputs.deploy.scope.rolls_back(&refusal.service) {
+            refusal.effect = Effect::Delivers;
+        }
+    }
+    refusals
 }
 
 /// Gives `name` its declaration in the checkout, on the machines that the mesh has.

@@ -1,12 +1,12 @@
-//! Lists the commands of a declaration, for the lints that read them.
+//! Lists the commands of a declaration, for the faults and lints that concern them.
 
-use crate::mesh::{Loaded, Mesh, SecretSource, Service};
+use crate::mesh::{Mesh, SecretSource, Service};
 use crate::types::Command;
 
 /// A command's key, its owner as shown in messages, and the command.
-pub(super) type DeclaredCommand<'a> = (&'static str, String, &'a Command);
+pub(crate) type DeclaredCommand<'a> = (&'static str, String, &'a Command);
 
-pub(super) fn secret_commands(mesh: &Mesh) -> Vec<DeclaredCommand<'_>> {
+pub(crate) fn secret_commands(mesh: &Mesh) -> Vec<DeclaredCommand<'_>> {
     let commands = mesh.secrets.iter();
     commands
         .filter_map(|(name, secret)| match secret {
@@ -19,7 +19,7 @@ pub(super) fn secret_commands(mesh: &Mesh) -> Vec<DeclaredCommand<'_>> {
 }
 
 /// A service's commands, including those in `provides`.
-pub(super) fn commands(service: &Service) -> Vec<DeclaredCommand<'_>> {
+pub(crate) fn commands(service: &Service) -> Vec<DeclaredCommand<'_>> {
     let own = [
         ("test", &service.test),
         ("apply", &service.apply),
@@ -43,14 +43,11 @@ pub(super) fn commands(service: &Service) -> Vec<DeclaredCommand<'_>> {
     all
 }
 
-pub(super) fn all_commands<'a>(
-    loaded: &'a Loaded,
-    service: &'a Service,
-) -> Vec<DeclaredCommand<'a>> {
+pub(crate) fn all_commands<'a>(mesh: &'a Mesh, service: &'a Service) -> Vec<DeclaredCommand<'a>> {
     let mut all = commands(service);
     let more = service.commands();
     all.extend(more.map(|(key, command)| (key, service.name.to_string(), command)));
-    let migration = loaded.mesh.policies.get(&service.name).and_then(|policy| {
+    let migration = mesh.policies.get(&service.name).and_then(|policy| {
         Some((
             "migrate",
             service.name.to_string(),
@@ -62,6 +59,6 @@ pub(super) fn all_commands<'a>(
 }
 
 /// The base name of a program.
-pub(super) fn program(argument: &str) -> &str {
+pub(crate) fn program(argument: &str) -> &str {
     argument.rsplit('/').next().unwrap_or(argument)
 }
