@@ -129,7 +129,7 @@ impl Engine {
         let mut options = build_options(context);
         for (id, secret) in secrets {
             let path = directory.path().join(format!("secret.{id}"));
-            fs::write(&path, secret.expose())
+            fs::write(&path, as_file(secret).expose())
                 .map_err(ImageError::io(format!("write the build secret {id}")))?;
             options.push(format!("--secret=id={id},src={}", path.display()));
         }
@@ -237,6 +237,14 @@ fn build_options(context: &BuildContext) -> Vec<String> {
     options
 }
 
+/// Reading a secret has removed its last line end, without which OpenSSH cannot load a key. A token needs none.
+fn as_file(secret: &Secret) -> Secret {
+    let secret = secret.without_byte_order_mark();
+    let mut ends = ["\r\n", "\n"].into_iter();
+    let end = ends.find(|end| secret.expose().contains(end));
+    Secret::new([secret.expose(), end.unwrap_or_default()].concat())
+}
+
 /// An excerpt of the end of `log`, without the `secrets` that a build has printed.
 fn last_lines(mut log: File, secrets: &[(&str, Secret)]) -> Vec<String> {
     let is_cut = log.seek(io::SeekFrom::End(-MAX_LOG_BYTES)).is_ok();
@@ -249,9 +257,11 @@ fn last_lines(mut log: File, secrets: &[(&str, Secret)]) -> Vec<String> {
     let plain = |text: &str| anstream::adapter::strip_str(text).to_string();
     let mut text = plain(&String::from_utf8_lossy(&bytes));
     // An engine puts a prefix before each line.
-    let parts = secrets
+    let files = secrets
         .iter()
-        .flat_map(|(_, secret)| secret.expose().lines());
+        .map(|(_, secret)| as_file(secret))
+        .collect::<Vec<_>>();
+    let parts = files.iter().flat_map(|file| file.expose().lines());
     for part in parts.map(plain).filter(|part| !part.trim().is_empty()) {
         text = text.replace(part.trim(), "[secret]");
     }

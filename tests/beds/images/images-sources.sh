@@ -19,6 +19,7 @@ worker() { # NAME KEYS_OF_IMAGE
   new_mesh "$1" <<END
 [secrets]
 token.env = "TOKEN"
+key.command = ["printf", "first-line\\nlast-line\\n"]
 [services.app]
 node = "box"
 image = { $2, network = "host" }
@@ -30,13 +31,14 @@ sent() { sed -n 's/.*loaded the image of app, \([0-9]*\) KiB sent/\1/p' "$OUT"; 
 export TOKEN=first-private-value
 
 build_options() {
-  worker options 'build = ".", target = "app", args = { GREETING = "a b" }, secrets = { NPM_TOKEN = "token" }'
+  worker options 'build = ".", target = "app", args = { GREETING = "a b" }, secrets = { NPM_TOKEN = "token", ssh = "key" }'
   mkdir -p "$MESH"/app/{.venv/bin,log}
   touch "$MESH"/app/log/{.keep,today}
   ln -s /usr/bin/python3 "$MESH/app/.venv/bin/python"
   printf '%s\n' '**/.venv' 'app/log/*' '!app/log/.keep' '!*.md' >"$MESH/.dockerignore"
   dockerfile 'FROM base AS app' 'COPY app /app' 'ARG GREETING' \
     'RUN --mount=type=secret,id=NPM_TOKEN echo $GREETING $(wc -c </run/secrets/NPM_TOKEN) >/built' \
+    'RUN --mount=type=secret,id=ssh test $(wc -l </run/secrets/ssh) = 2' \
     'FROM base' 'RUN false' >"$MESH/Dockerfile"
   grid 0 push --all
   expect "a b 19 /app/log/.keep" inside app 'cat /built; find /app ! -type d'
