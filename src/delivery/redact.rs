@@ -9,7 +9,7 @@
 //! | A NUL or carriage return is replaced or deleted, or the text before it is dropped | The parts of a secret between unprintable characters are secrets too |
 //! | The end of a line is cut, perhaps within a character | The start of a secret is redacted at the end of a line |
 //! | The start of a stream is cut | [`Secrets::redact_cut_start`] |
-//! | Lines are omitted | Each line of a secret is a secret |
+//! | Lines are omitted | Each line of a secret is a secret, except the `BEGIN` and `END` lines of PEM |
 //!
 //! Lines are joined and wrapped only after their redaction.
 
@@ -94,7 +94,7 @@ impl Secrets {
             }
             let parts = secret.expose().split(sanitized::is_unprintable);
             let lines = secret.expose().lines().chain(parts).map(str::trim);
-            let lines = lines.filter(|line| line.len() >= MIN_SECRET_LEN);
+            let lines = lines.filter(|line| line.len() >= MIN_SECRET_LEN && !is_pem_boundary(line));
             others.extend(lines.map(|line| Text(Secret::new(line.to_owned()))));
         }
         Self {
@@ -227,6 +227,16 @@ impl Secrets {
             .take(256)
             .collect()
     }
+}
+
+/// A line such as `-----BEGIN CERTIFICATE-----`, which every file of its type has.
+fn is_pem_boundary(line: &str) -> bool {
+    let inside = line
+        .strip_prefix("----")
+        .and_then(|rest| rest.strip_suffix("----"));
+    let words = inside.and_then(|inside| inside.trim_matches(['-', ' ']).split_once(' '));
+    let is_of_label = |b: u8| b.is_ascii_uppercase() || b.is_ascii_digit() || b == b' ';
+    matches!(words, Some(("BEGIN" | "END", label)) if label.bytes().all(is_of_label))
 }
 
 fn is_letter(b: u8) -> bool {

@@ -13,7 +13,11 @@ const RELEASE: &str = "{release}";
 )]
 #[serde(try_from = "Vec<String>", into = "Vec<String>")]
 #[schemars(with = "Vec<String>")]
-pub struct Command(Vec<String>);
+pub struct Command {
+    words: Vec<String>,
+    /// Only the commands of a declaration are stored, and none of them is literal.
+    is_literal: bool,
+}
 
 /// An invalid command.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -33,17 +37,31 @@ impl Command {
         if arguments.iter().any(|argument| argument.contains('\0')) {
             return Err(CommandError::Nul);
         }
-        Ok(Self(arguments))
+        Ok(Self {
+            words: arguments,
+            is_literal: false,
+        })
+    }
+
+    /// This command, with `{release}` as ordinary text.
+    pub(crate) fn literal(mut self) -> Self {
+        self.is_literal = true;
+        self
     }
 
     /// The program and its arguments, with `{release}` unexpanded.
     pub fn words(&self) -> &[String] {
-        &self.0
+        &self.words
     }
 
     /// Quotes the command for a POSIX shell. `{release}` becomes `$GRID_RELEASE`.
     pub fn to_shell(&self) -> String {
-        let quoted: Vec<String> = self.0.iter().map(|argument| quote(argument)).collect();
+        let quote = if self.is_literal {
+            super::shell::quote
+        } else {
+            quote
+        };
+        let quoted: Vec<String> = self.words.iter().map(|argument| quote(argument)).collect();
         quoted.join(" ")
     }
 }
@@ -76,7 +94,7 @@ impl TryFrom<Vec<String>> for Command {
 
 impl From<Command> for Vec<String> {
     fn from(command: Command) -> Vec<String> {
-        command.0
+        command.words
     }
 }
 

@@ -74,6 +74,20 @@ fn a_terminal_does_not_echo_the_password_and_reaches_into_a_container() {
 }
 
 #[test]
+fn a_mysql_client_that_reads_its_input_on_every_call_gets_the_statements() {
+    let mut bench = one_service(&format!(
+        "provides = {{ kind = 'mysql', host = '127.0.0.1', port = 1, client = ['wrapper'], {ADMIN} }}\n\
+         [secrets]\nadmin = {{ command = ['echo', 'Qx7+Zk9'] }}"
+    ));
+    let wrapper = r#"input=$(cat)
+case $input in *statement*) [ "$1" = --version ] || echo "got $input" ;; *) echo end ;; esac"#;
+    bench.add_program("wrapper", wrapper);
+    let bench = pushed(bench);
+    let seen = bench.grid_reading(b"a statement;\n", &["connect", "app", "--admin"]);
+    assert_eq!(seen.exits(0).stdout(), "got a statement;\n");
+}
+
+#[test]
 fn an_account_that_cannot_log_in_is_refused_with_its_remedy() {
     let bench = with_provider(ADMIN);
     let refuses = |line: &str, code, text| {

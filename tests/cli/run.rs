@@ -1,6 +1,7 @@
 //! `grid run`, and the spinner. The bed `on-call` runs jobs against systemd.
 
 use std::fs::File;
+use std::process::Stdio;
 
 use crate::support::{Bench, Seen, events, one_service, schema};
 
@@ -57,10 +58,16 @@ fn a_redirected_dump_has_no_errors_and_only_a_file_gets_its_secrets() {
     let script = r#"echo "warning: $KEY" >&2; cat; printf %s "$KEY""#;
     let command = ["run", "app", "--", "sh", "-c", script];
 
-    let piped = bench.grid_reading(&data, &command).exits(0);
+    let piped = bench.grid_reading(&data, &command).exits(4);
     assert!(piped.raw() == [&data[..], b"[redacted]"].concat());
     let errors = piped.stderr();
-    assert!(errors.contains("warning: [redacted]") && errors.contains("`exec --raw`"));
+    assert!(errors.contains("warning: [redacted]") && errors.contains("--raw passes"));
+
+    let unchanged = [&data[..], b"postgres:Qx7+Zk9"].concat();
+    let raw = ["run", "app", "--raw", "--", "sh", "-c", script];
+    let piped = bench.grid_reading(&data, &raw).exits(0);
+    assert!(piped.raw() == unchanged && piped.stderr().contains("warning: [redacted]\n"));
+    bench.grid(&["history"]).prints("run app --raw");
 
     let redirected = |name: &str, is_log: bool| {
         let mut grid = bench.command(&command);
@@ -71,10 +78,10 @@ fn a_redirected_dump_has_no_errors_and_only_a_file_gets_its_secrets() {
         grid.stdin(File::open(bench.path("data")).unwrap());
         let seen = bench.seen(grid.stdout(file).output().unwrap(), &command);
         assert!(is_log || seen.stderr().contains("warning: [redacted]\n"));
-        seen.exits(0);
+        seen.exits(if is_log { 4 } else { 0 });
         std::fs::read(bench.path(name)).unwrap()
     };
-    assert!(redirected("dump", false) == [&data[..], b"postgres:Qx7+Zk9"].concat());
+    assert!(redirected("dump", false) == unchanged);
     bench.grid(&["history"]).prints("run app");
     let log = String::from_utf8(redirected("log", true)).unwrap();
     assert!(log.contains("warning: [redacted]\n") && !log.contains("Qx7"));
@@ -89,8 +96,69 @@ fn an_appended_log_gets_no_secret() {
     let mut log = File::options();
     let log = log.create(true).append(true).open(bench.path("log"));
     let mut grid = bench.command(&["run", "app", "--", "printenv", "KEY"]);
-    assert!(grid.stdout(log.unwrap()).output().unwrap().status.success());
+    let status = grid.stdout(log.unwrap()).output().unwrap().status;
+    assert_eq!(status.code(), Some(4));
     assert_eq!(bench.read("log"), "[redacted]\n");
+    assert!(
+        grid.stdout(Stdio::null())
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+}
+
+#[test]
+fn output_without_a_secret_arrives_unchanged_with_exit_0() {
+    let bench = one_service("env.A = 'a'\n[secrets]\ntls = { command = ['cat', 'tls'] }");
+    let pem = |label: &str, body: &str| {
+        format!("-----BEGIN {label}-----\n{body}\n-----END {label}-----\n")
+    };
+    bench.file(
+        "tls",
+        &(pem("CERTIFICATE", "Qx7+Zk9+Wm2") + &pem("X509 CRL", "Jd4+Hs8")),
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    let command = ["run", "app", "--", "cat"];
+    let dump = pem("CERTIFICATE", "b3RoZXI=") + &pem("X509 CRL", "\x1b[32mgreen\x1b[0m\r");
+    let piped = bench.grid_reading(dump.as_bytes(), &command).exits(0);
+    assert_eq!(piped.raw(), dump.as_bytes());
+
+    // The log of a CI job has both streams.
+    bench.file("dump", &dump);
+    let log = File::create(bench.path("log")).unwrap();
+    let mut grid = bench.command(&command);
+    grid.stdin(File::open(bench.path("dump")).unwrap());
+    grid.stderr(log.try_clone().unwrap()).stdout(log);
+    assert!(grid.status().unwrap().success());
+    assert_eq!(bench.read("log"), dump);
+
+    let own = bench.grid_reading(bench.read("tls").as_bytes(), &command);
+    let redacted = pem("CERTIFICATE", "[redacted]") + &pem("X509 CRL", "[redacted]");
+    assert_eq!(own.exits(4).raw(), redacted.as_bytes());
+}
+
+#[test]
+fn the_arguments_of_a_command_are_not_expanded() {
+    let bench = one_service("env.A = 'a'");
+    bench.grid(&["push", "--all"]).exits(0);
+    let script = r#"release=7; echo "${release}" "$@""#;
+    let command = [
+        "run",
+        "app",
+        "--",
+        "sh",
+        "-c",
+        script,
+        "sh",
+        "{release}/x",
+        "",
+        "$A",
+    ];
+    assert_eq!(
+        bench.grid(&command).exits(0).stdout(),
+        "7 {release}/x  $A\n"
+    );
 }
 
 #[test]
@@ -151,6 +219,8 @@ fn a_word_that_is_no_job_gets_a_hint_of_the_dashes() {
         ("run app ls -l", "put `--` before a command"),
         ("run app", "grid run app nightly"),
         ("run app nightly -- true", "cannot be used with"),
+        ("run app nightly --raw", "cannot be used with"),
+        ("run app --raw --json -- true", "cannot be used with"),
         ("run ap nightly", "did you mean app?"),
         ("run app nightly --node nowhere", "nowhere"),
     ] {

@@ -8,6 +8,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::short_list;
 use crate::delivery::Target;
+use crate::kinds::Provider;
 use crate::mesh::{Mesh, Service};
 use crate::ops::accounts::select::{AccountError, check_plausible};
 use crate::ops::layout::with_running_instances;
@@ -25,8 +26,8 @@ use crate::types::{Command, NodeName, ServiceName};
         grid connect db/app --admin         as the admin, in app's database\n  \
         grid connect cache --admin          as the admin\n\n\
         Runs psql, mariadb or redis-cli on the provider's machine, for up to 24 hours. SQL from a file or a pipe stops at \
-        its first error. Secrets are not redacted, and the history records the session. The exit status is the \
-        client's, or 4 if the machine fails.")]
+        its first error. Redis gets every command, and the exit status is 1 if it rejects one. Secrets are not redacted, \
+        and the history records the session. The exit status is otherwise the client's, or 4 if the machine fails.")]
 pub struct Arguments {
     /// The account. With --admin, the provider is enough
     #[arg(value_name = "PROVIDER/CONSUMER")]
@@ -88,6 +89,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let words = connect::command(mesh, (service, node), account, database, has_terminal);
     let command = Command::new(words.ok_or_else(no_client)?).map_err(CommandError::usage)?;
     let option = if arguments.admin { " --admin" } else { "" };
+    let mut provides = service.provides.iter();
+    let is_redis = provides.any(|one| matches!(one.provider, Provider::Redis(_)));
     let mut execution = Execution {
         mode: if has_terminal {
             Mode::Terminal
@@ -95,6 +98,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             Mode::Raw
         },
         has_input: true,
+        has_redis_replies: is_redis && !has_terminal,
         journal_entry: Some(format!("connect {}{option}", arguments.account)),
         ..Execution::new(
             Caller::Transparent,

@@ -4,6 +4,7 @@ mod execution;
 mod handshake;
 mod printer;
 mod redactor;
+mod redis_replies;
 mod stdin;
 
 use std::collections::BTreeSet;

@@ -25,13 +25,15 @@ use crate::types::Command;
 #[command(after_help = "Examples:\n  \
         grid run app nightly                       a process with a schedule, now\n  \
         grid run app -- python manage.py shell     a command, on one machine\n  \
-        grid run app --node web2 -- bash           on this machine\n\n\
+        grid run app --node web2 -- bash           on this machine\n  \
+        grid run app --raw -- ./dump | gzip >d.gz  with unchanged output\n\n\
         A job runs in its unit, on the machine that has its timer. A run in progress is joined. Ctrl-C leaves it \
         running. The exit status is 4 if the run fails.\n\n\
         A command gets the service's directory, user and variables, with the programs of `dependencies` in PATH, and runs \
-        for up to 24 hours. It gets a terminal if standard input and output are one. `> FILE` gets its output byte \
-        for byte; elsewhere, also with `>>`, secrets are redacted. If standard error has a destination of its own, its \
-        last 10,000 lines follow at the end. The exit status is the command's, or 4 if the machine fails.")]
+        for up to 24 hours. Its arguments arrive as they are. It gets a terminal if standard input and output are one. \
+        `> FILE` gets its output byte for byte; elsewhere, also with `>>`, secrets are redacted unless you add --raw. If \
+        standard error has a destination of its own, its last 10,000 lines follow at the end. The exit status is the \
+        command's. It is 4 if the machine fails, and instead of 0 if a pipe or a file got altered output.")]
 pub struct Arguments {
     /// The service
     #[arg(value_name = "SERVICE")]
@@ -46,12 +48,18 @@ pub struct Arguments {
     /// Run on this machine of the service
     #[arg(long, value_name = "NODE")]
     node: Option<String>,
+    /// Pass the command's output through byte for byte, with its secrets
+    #[arg(long, conflicts_with = "job")]
+    raw: bool,
     /// The program and its arguments
     #[arg(value_name = "COMMAND", last = true)]
     command: Vec<String>,
 }
 
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
+    if arguments.raw && context.ui.json {
+        return Err(CommandError::usage("--raw cannot be used with --json"));
+    }
     context.work_from(Basis::deployed(
         arguments.node.iter().chain([&arguments.service]),
     ));
@@ -79,10 +87,14 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         let command = Command::new(arguments.command)
             .and_then(|command| Command::new(run::command(service, command.into())))
             .map_err(CommandError::usage)?;
-        let mut execution = Execution::new(Caller::Transparent, nodes, command, LONG_TIMEOUT);
+        let mut execution =
+            Execution::new(Caller::Transparent, nodes, command.literal(), LONG_TIMEOUT);
         execution.request.service = Some(service.name.clone());
         execution.has_input = true;
-        if !context.ui.json {
+        if arguments.raw {
+            (execution.mode, execution.redacts_errors) = (Mode::Raw, true);
+            execution.journal_entry = Some(format!("run {} --raw", service.name));
+        } else if !context.ui.json {
             if is_on_terminal() {
                 execution.mode = Mode::Terminal;
             } else if !is_output_shared() {

@@ -24,7 +24,11 @@ postgresql)
 	[ "$has_terminal" ] || set -- "$@" --set=ON_ERROR_STOP=1
 	;;
 mysql) set -- "$@" --default-character-set=utf8mb4 ${database:+"--database=$database"} ;;
-redis) set -- "$@" ${has_terminal:+--no-raw} ${database:+-n "$database"} ;;
+redis)
+	# The controller turns CSV into the raw format, which would hide the errors.
+	if [ "$has_terminal" ]; then set -- "$@" --no-raw; else set -- "$@" --csv; fi
+	set -- "$@" ${database:+-n "$database"}
+	;;
 esac
 # Ctrl-C belongs to the client. This shell stays to remove the file of the CA.
 trap : INT

@@ -7,7 +7,8 @@ if [ $# = 0 ]; then
 fi
 if [ "$admin" ]; then
 	export MYSQL_PWD="$password"
-	case $("$@" --version) in
+	# A client such as `docker exec -i` would pass the operator's input to this call.
+	case $("$@" --version </dev/null) in
 	*MariaDB*)
 		verify=--ssl-verify-server-cert
 		# Since version 11.4, the client verifies by default.

@@ -53,7 +53,7 @@ files = [{ path = "nightly.sh", source = "nightly.sh" }]
 consumes = { db = {}, cache = { database = 3 } }
 run.worker = ["sleep", "infinity"]
 run.nightly = { command = ["sh", "nightly.sh"], schedule = "yearly" }
-run.broken = { command = ["sh", "-c", "echo no such table; exit 3"], schedule = "yearly" }
+run.broken = { command = ["sh", "-c", "seq 60000; echo no such table; exit 3"], schedule = "yearly" }
 END
 declare_blog
 wait $!
@@ -80,6 +80,26 @@ at web2 sh -c 'cd /var/lib/grid/shop/current/services && awk "FNR == 1" app/bind
 expect 3 grep -c .... "$passwords"
 has_no_password() { ! grep -qaFf "$passwords" "$@" || fail "a password is in $*"; }
 
+redis_fails() { # COMMANDS MESSAGE
+  local code=0
+  with_input "$1" connect cache/app >"$OUT" 2>&1 || code=$?
+  [ $code = 1 ] || fail "$1 exited with $code, not 1"
+  says "$2"
+}
+redis_replies() {
+  local list='shop:app:list'
+  with_input "RPUSH $list "'"ERR a,\"b\"\n" "\x00\xff\\" "" NULL'"
+LRANGE $list 0 -1
+GET shop:app:absent
+DEL $list" connect cache/app >"$OUT"
+  printf '4\nERR a,"b"\n\n\0\377\\\n\nNULL\n\n1\n' | cmp - "$OUT" || fail "the replies are not in the raw format"
+  redis_fails $'SET other:key 1\nECHO next' '1 command failed'
+  says NOPERM
+  says next
+  redis_fails $'MULTI\nINCR shop:app:key\nEXEC' 'not an integer'
+  redis_fails 'CLIENT LIST' NOPERM
+  redis_fails 'ECHO "open' 'Invalid argument'
+}
 clients() {
   with_input 'CREATE TABLE t (n int); INSERT INTO t VALUES (7)' connect db/app >"$OUT"
   expect $'7\tshop.app.1\tapp' with_input 'COPY (SELECT n, session_user, current_database() FROM t) TO STDOUT' connect db/app
@@ -91,6 +111,7 @@ clients() {
   has_no_password "$OUT"
 
   expect OK with_input 'SET shop:app:key value' connect cache/app
+  redis_replies
   with_input 'INFO keyspace' connect cache --admin >"$OUT"
   says db3:keys=1
   on_terminal 0 '[3]> ' $'GET shop:app:key\r' '"value"' $'quit\r' -- connect cache/app --admin
@@ -128,6 +149,8 @@ jobs_run_once() {
   at web2 test ! -e /var/lib/runs
   grid 4 run app broken
   says 'no such table'
+  expect 60000 grep -cE '^web1 \| [0-9]+$' "$OUT"
+  expect '' at web1 find /run/systemd/units -name 'log-rate-limit-burst:*broken*'
   grid 0 run box tick
   says 'tick from the image'
 

@@ -1,14 +1,18 @@
 //! Runs a command on machines, with the operator's input and output, for `exec`, `logs`, `run` and `connect`.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::io::Write;
+use std::rc::Rc;
 use std::time::Duration;
 
 use super::printer::EventPrinter;
 use super::redactor::Redactor;
+use super::redis_replies::{RedisReplies, is_connection_error};
 use super::{handshake, stdin};
 use crate::cli::context::{Context, Reading};
 use crate::cli::exit::CommandError;
+use crate::cli::output::phrases::count;
 use crate::cli::ui::Line;
 use crate::delivery::exec::{ExecEvent, ExecRequest, Input, Terminal};
 use crate::delivery::{CourierSettings, Couriers, Gate, Secrets, Target};
@@ -50,6 +54,8 @@ pub(in crate::cli) struct Execution {
     pub redacts_errors: bool,
     /// For a command that asks for it, as [`handshake`] describes. Not with [`Mode::Lines`].
     pub password: Option<Secret>,
+    /// Whether the command is `redis-cli --csv`. Only with [`Mode::Raw`].
+    pub has_redis_replies: bool,
 }
 
 impl Execution {
@@ -74,6 +80,7 @@ impl Execution {
             journal_entry: None,
             redacts_errors: false,
             password: None,
+            has_redis_replies: false,
         }
     }
 
@@ -157,6 +164,10 @@ impl Execution {
             _ => Box::new(stdin::Recording::default()),
         };
         let mut output: Box<dyn Write> = Box::new(binary_output().map_err(CommandError::failed)?);
+        let (rejected, mut is_disconnected) = (Rc::new(Cell::new(0)), false);
+        if self.has_redis_replies {
+            output = Box::new(RedisReplies::new(output, Rc::clone(&rejected)));
+        }
         if let Some(password) = &self.password {
             (input, output) = handshake::wrap(password.clone(), input, output);
         }
@@ -183,11 +194,23 @@ impl Execution {
             };
             result.map(|(code, errors)| {
                 printer.print_errors(&errors);
+                is_disconnected = errors.iter().any(|line| is_connection_error(line));
                 code
             })
         };
+        let is_unchecked = self.has_redis_replies && result == Ok(0);
         printer.record(target.node.name.clone(), ExecEvent::Finished(result));
-        Ok(())
+        match rejected.get() {
+            _ if !is_unchecked => Ok(()),
+            _ if is_disconnected => Err(CommandError::failed(
+                "the connection to Redis failed, so some commands may not have run",
+            )),
+            0 => Ok(()),
+            failures => Err(CommandError::failed(format!(
+                "{} failed; redis-cli does not stop at an error, so it has sent all others",
+                count(failures, "command")
+            ))),
+        }
     }
 }
 

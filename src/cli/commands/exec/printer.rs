@@ -27,6 +27,8 @@ pub(super) struct EventPrinter<'a> {
     printed: Result<(), CommandError>,
     /// Whether the output differs from the command's own.
     pub is_altered: bool,
+    /// Whether a file or a program takes the output for the command's own.
+    stands_in: bool,
 }
 
 impl<'a> EventPrinter<'a> {
@@ -35,6 +37,7 @@ impl<'a> EventPrinter<'a> {
         let widths = nodes.iter().map(|node| node.as_str().len());
         let is_prefixed = execution.mode == Mode::Lines && execution.caller == Caller::Exec;
         Self {
+            stands_in: execution.caller == Caller::Transparent && stdin::is_output_kept(),
             ui,
             secrets,
             caller: execution.caller,
@@ -115,14 +118,20 @@ impl<'a> EventPrinter<'a> {
         self.ui.result_block(&text)
     }
 
-    /// `line` without secrets, private keys, and control characters other than tabs.
+    /// `line` without secrets, private keys, and control characters other than tabs. A pipe or a file gets
+    /// those of `grid run`.
     fn printable<'l>(&mut self, line: &'l str, may_have_key: bool) -> Cow<'l, str> {
         let redacted = self.secrets.redacted(0, line);
         if redacted.is_none() && !may_have_key && is_plain_ascii(line) {
             return line.into();
         }
-        let masked = redact::keys(redacted.as_deref().unwrap_or(line).trim_end_matches('\r'));
-        let shown = masked.split('\t').map(clean).collect::<Vec<_>>().join("\t");
+        let text = redacted.as_deref().unwrap_or(line);
+        let shown = if self.stands_in {
+            redact::keys(text).into_owned()
+        } else {
+            let masked = redact::keys(text.trim_end_matches('\r'));
+            masked.split('\t').map(clean).collect::<Vec<_>>().join("\t")
+        };
         self.is_altered |= shown != line || line.contains(char::REPLACEMENT_CHARACTER);
         shown.into()
     }
@@ -180,17 +189,24 @@ impl<'a> EventPrinter<'a> {
 
     pub fn finish(self) -> crate::cli::Result {
         self.printed?;
-        if self.is_altered && !self.ui.json && !self.ui.result_is_on_a_terminal() {
-            let note = match self.caller {
-                Caller::Exec => Some("prefixed, cut or altered; --raw"),
-                Caller::Transparent => Some("cut or altered; `exec --raw`"),
-                Caller::Generated => None,
+        let is_altered = self.is_altered && !self.ui.json;
+        if is_altered && self.caller == Caller::Exec && !self.ui.result_is_on_a_terminal() {
+            self.ui.note(&Line::note(
+                "the output is not as the command wrote it: lines were prefixed, cut or altered; --raw passes it \
+                 through unchanged",
+            ));
+        }
+        if is_altered && self.stands_in {
+            let (exit, outcome) = match self.last_code {
+                Some(0) => (Exit::Incomplete, "succeeded".to_owned()),
+                Some(code) => (Exit::Command(code), format!("exited with {code}")),
+                None => (Exit::Incomplete, "did not finish".to_owned()),
             };
-            if let Some(note) = note {
-                self.ui.note(&Line::note(format!(
-                    "the output is not as the command wrote it: lines were {note} passes it through unchanged"
-                )));
-            }
+            let cause = anyhow::anyhow!(
+                "the command {outcome}, and grid has altered its output: it had a secret, an overlong line or binary data"
+            );
+            let hint = "--raw passes the output through unchanged, with its secrets";
+            return Err(CommandError::new(exit, cause).hint(hint));
         }
         if self.failed.is_empty() {
             return Ok(Exit::Done);

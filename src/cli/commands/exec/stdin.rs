@@ -57,6 +57,12 @@ pub(in crate::cli) fn is_output_saved() -> bool {
     kind == Ok(FileType::RegularFile) && !is_output_shared()
 }
 
+/// Whether standard output goes to a file or a program, rather than to a terminal or /dev/null.
+pub(super) fn is_output_kept() -> bool {
+    let kind = fstat(io::stdout()).map(|output| FileType::from_raw_mode(output.st_mode));
+    kind != Ok(FileType::CharacterDevice)
+}
+
 pub(in crate::cli) fn is_output_appended() -> bool {
     fcntl_getfl(io::stdout()).is_ok_and(|flags| flags.contains(OFlags::APPEND))
 }
