@@ -239,7 +239,11 @@ fn build_options(context: &BuildContext) -> Vec<String> {
 
 /// Reading a secret has removed its last line end, without which OpenSSH cannot load a key. A token needs none.
 fn as_file(secret: &Secret) -> Secret {
-    let secret = secret.without_byte_order_mark();
+    let mut secret = secret.without_byte_order_mark();
+    // Nor can it load one with the line ends of Windows.
+    if secret.expose().starts_with("-----BEGIN OPENSSH") {
+        secret = Secret::new(secret.expose().replace("\r\n", "\n"));
+    }
     let mut ends = ["\r\n", "\n"].into_iter();
     let end = ends.find(|end| secret.expose().contains(end));
     Secret::new([secret.expose(), end.unwrap_or_default()].concat())
@@ -314,6 +318,24 @@ fn copy(source: &Path, (root, path): (&Path, &str), kind: &ContextFile) -> io::R
             } else {
                 Err(io::Error::other("the file changed during the push"))
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Secret, as_file};
+
+    #[test]
+    fn only_a_build_secret_of_several_lines_gets_a_line_end() {
+        for (value, file) in [
+            ("token", "token"),
+            ("\u{feff}token", "token"),
+            ("a\nb", "a\nb\n"),
+            ("a\r\nb", "a\r\nb\r\n"),
+            ("\u{feff}-----BEGIN OPENSSH\r\nb", "-----BEGIN OPENSSH\nb\n"),
+        ] {
+            assert_eq!(as_file(&Secret::new(value.to_owned())).expose(), file);
         }
     }
 }

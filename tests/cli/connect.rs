@@ -80,7 +80,7 @@ fn a_mysql_client_that_reads_its_input_on_every_call_gets_the_statements() {
          [secrets]\nadmin = {{ command = ['echo', 'Qx7+Zk9'] }}"
     ));
     let wrapper = r#"input=$(cat)
-case $input in *statement*) [ "$1" = --version ] || echo "got $input" ;; *) echo end ;; esac"#;
+case $input in *statement*) [ "$1" = --version ] || echo "got $input" ;; *) printf 'version\t11-MariaDB\nend\t1\n' ;; esac"#;
     bench.add_program("wrapper", wrapper);
     let bench = pushed(bench);
     let seen = bench.grid_reading(b"a statement;\n", &["connect", "app", "--admin"]);

@@ -201,6 +201,7 @@ fn a_version_with_a_literal_reference_waits_and_a_rollback_does_not() {
     assert!(has("first"));
 
     bench.edit("'touch', '$JWT'", r#""sh", "-c", 'exec touch "$JWT"'"#);
+    bench.grid(&["rollback", "app", "--end"]).exits(0);
     bench.grid(&["push", "m"]).exits(0);
     assert!(has("swordfish"));
 }
