@@ -146,7 +146,7 @@ services:
     image: acme/shop:${TAG:-1}
     build: .
     entrypoint: /boot --now
-    command: 'serve "a b" c\ d #e $$F "" "g\"h" ${U:-i j}'
+    command: 'serve "a b" c\ d #e $$Z "" "g\"h" ${U:-i j}'
     environment: { <<: *common, J: "${U:-${V-x}}", K: "a${U:+y}", L: 5$$ }
     ports: [53/udp, "127.0.0.1:80:${P:-7000}"]
     volumes: [/a, "./b:/b/", "./c:/c:z"]
