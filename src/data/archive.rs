@@ -11,6 +11,7 @@ use std::fmt;
 use std::io::{self, Write};
 
 use age::stream::StreamWriter;
+use ring::hmac;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::reader::{Archive, EntryVisitor};
@@ -19,7 +20,7 @@ use crate::mesh::Recipient;
 use crate::state::data::SchemaVersion;
 use crate::store::age_header::check_recipient_count;
 use crate::types::crypto::AgeRecipient;
-use crate::types::{EnvironmentName, MeshName, NodeName, ServiceName};
+use crate::types::{Digest, EnvironmentName, MeshName, NodeName, Secret, SecretName, ServiceName};
 
 /// The kind of an archive of persistent paths.
 pub(crate) const FILES: &str = "files";
@@ -58,6 +59,15 @@ pub(crate) struct Entry {
     /// By service with `migrate`: the version that last migrated the data, or `None` for an unknown, earlier one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub versions: BTreeMap<ServiceName, Option<SchemaVersion>>,
+    /// The [`secret_digest`] of each generated secret that the users of the data read.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub secrets: BTreeMap<SecretName, Digest>,
+}
+
+/// Keyed with the value alone, so that it can be compared after the store was replaced. Archives have the result.
+pub(crate) fn secret_digest(name: &SecretName, value: &Secret) -> Digest {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, value.expose().as_bytes());
+    Digest::of(hmac::sign(&key, format!("grid-backup {name}").as_bytes()).as_ref())
 }
 
 impl fmt::Display for Entry {

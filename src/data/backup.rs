@@ -3,6 +3,7 @@
 //! Each deployed dataset is either in the archive or reported. Only the live copy is read, because an empty or
 //! outdated one would displace good backups.
 
+use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::slice;
 
@@ -17,11 +18,15 @@ use super::{DataError, Result, schema};
 use crate::delivery::invocation::ScriptExit;
 use crate::delivery::sanitize;
 use crate::mesh::Recipient;
+use crate::mesh::persist::suggests_uploads;
 use crate::state::data::{Item, LiveCopy, Part, Place};
 use crate::types::{NodeName, Severity};
 
 /// Starts the defect with which files/reread.sh names a file. It leaves the rest of the dump sound.
 const CHANGING_FILE: &str = "a file kept changing while it was read: ";
+
+/// The `command` of a backup's transfer.
+const COMMAND: &str = "backup";
 
 /// A dataset that is ready to be dumped.
 #[derive(Debug, Clone)]
@@ -153,6 +158,11 @@ impl DataControl<'_> {
                 }
             }
         }
+        // A single file may be an SQLite database, whose rows need the uploads that were written before them.
+        live.sort_by_key(|(dataset, _)| {
+            let name = dataset.item.name();
+            name.ends_with('/').then(|| suggests_uploads(name))
+        });
         let items = live.iter().map(|(dataset, _)| &dataset.item);
         let items: Vec<_> = items
             .filter(|item| description_in(&answer, item).is_none())
@@ -226,6 +236,7 @@ impl DataControl<'_> {
             description: description.trim().to_owned(),
             is_empty,
             versions: schema::live_versions(inventory, schema::migrators(self.service, dataset)),
+            secrets: BTreeMap::new(),
         };
         Ok(Source {
             place: place.clone(),
@@ -251,12 +262,21 @@ impl DataControl<'_> {
             let mut dump = || self.dump(sources, &mut writer, progress);
             match &mut ledger {
                 Some(ledger) => {
-                    self.transfer(ledger, "backup", part(sources).as_slice(), |_, _| dump())?
+                    self.transfer(ledger, COMMAND, part(sources).as_slice(), |_, _| dump())?
                 }
                 None => dump()?,
             }
         }
         writer.finish().map_err(write_error)
+    }
+
+    /// Stops the service on all machines of `sources`, until [`Self::settle`]. That must also follow a failure.
+    pub fn stop_for_backup(&self, ledger: &mut Ledger<'_>, sources: &[Source]) -> Result<()> {
+        let places = sources.chunk_by(|one, other| one.place == other.place);
+        let parts: Vec<_> = places.filter_map(part).collect();
+        self.reach(&parts)?;
+        self.check_gate()?;
+        self.shut(ledger, COMMAND, &parts, &new_tag())
     }
 
     fn dump(

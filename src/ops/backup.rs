@@ -2,8 +2,10 @@
 
 pub(crate) mod directory;
 mod mesh;
+mod order;
 pub(crate) mod retention;
 mod review;
+mod secrets;
 pub(crate) mod storage;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +18,7 @@ pub(crate) use self::mesh::unsupported;
 use self::storage::Storage;
 use super::data::{DataAccess, DataFailure};
 use crate::compose::rules::data::is_data_server;
-use crate::data::archive::Header;
+use crate::data::archive::{FILES, Header};
 use crate::data::backup::{Progress, Source, Survey};
 use crate::data::inventory::{Inventory, kind_of};
 use crate::data::{DataError, Ledger, Result};
@@ -80,6 +82,9 @@ pub(crate) enum Destination<'a> {
     Stream(&'a mut dyn Write),
 }
 
+/// The services that stay stopped until their databases and their files are saved, each with its data.
+type Stopped = BTreeMap<ServiceName, Survey>;
+
 /// A backup in progress.
 pub(crate) struct Backup<'a> {
     pub access: &'a DataAccess<'a>,
@@ -124,7 +129,8 @@ impl Backup<'_> {
             Destination::File(storage, _) => Some(storage),
             Destination::Stream(_) => None,
         };
-        let mut archive = self.write(service, &sources, destination, &mut Progress::default())?;
+        let (stopped, progress) = (&Stopped::new(), &mut Progress::default());
+        let mut archive = self.write(service, &sources, destination, stopped, progress)?;
         archive.complete &= nodes.is_none_or(|nodes| *nodes == service.nodes);
         if let Some(storage) = storage {
             self.verify(service, &sources, storage, &mut archive);
@@ -161,19 +167,29 @@ impl Backup<'_> {
         result
     }
 
-    fn survey(&mut self, service: &Service, nodes: Option<&BTreeSet<NodeName>>) -> Result<Survey> {
+    /// Ends the stored transfer of a service that is to stop.
+    fn settle(&mut self, service: &Service) -> Result<()> {
         let control = self.access.control(service);
         self.with_ledger(service, |ledger| {
             ledger.map_or(Ok(()), |ledger| control.settle(ledger))
-        })?;
+        })
+    }
+
+    fn survey(&mut self, service: &Service, nodes: Option<&BTreeSet<NodeName>>) -> Result<Survey> {
+        let control = self.access.control(service);
+        self.settle(service)?;
         let state = self.store.load()?;
         let inventory = Inventory::load(self.store, &state, &control)?;
         self.store.idle();
-        control.survey(
+        let mut survey = control.survey(
             &inventory,
             |node| nodes.is_none_or(|nodes| nodes.contains(node)),
             self.stops,
-        )
+        )?;
+        for source in &mut survey.sources {
+            source.entry.secrets = secrets::digests(self.access, &state, service, &source.entry);
+        }
+        Ok(survey)
     }
 
     fn write(
@@ -181,6 +197,7 @@ impl Backup<'_> {
         service: &Service,
         sources: &[Source],
         destination: Destination<'_>,
+        stopped: &Stopped,
         progress: &mut Progress,
     ) -> Result<SavedArchive> {
         let (control, loaded, recipients) = (
@@ -198,9 +215,12 @@ impl Backup<'_> {
         );
         let patience = Patience {
             is_interrupted: &|| control.gate.is_interrupted(),
-            is_urgent: self.will_stop(service),
+            is_urgent: self.will_stop(service) || !stopped.is_empty(),
         };
         let mut write = |output: &mut dyn Write| {
+            if stopped.contains_key(&service.name) {
+                return control.back_up(&header, sources, None, recipients, output, progress);
+            }
             self.with_ledger(service, |ledger| {
                 control.back_up(&header, sources, ledger, recipients, output, progress)
             })
@@ -269,12 +289,19 @@ impl SavedArchive {
             bytes: *bytes,
             empty: entry.is_empty,
         });
+        let mut entries: Vec<_> = entries.collect();
+        if header.kind == FILES {
+            // The order of the dumps does not concern the reader.
+            for paths in entries.chunk_by_mut(|one, other| one.node == other.node) {
+                paths.sort_by(|one, other| one.name.cmp(&other.name));
+            }
+        }
         Self {
             service: header.service,
             kind: header.kind,
             file,
             time: header.time,
-            entries: entries.collect(),
+            entries,
             complete: progress.defects.is_empty(),
             verified: false,
         }

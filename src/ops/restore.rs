@@ -2,6 +2,7 @@
 
 mod health;
 pub(crate) mod recovery;
+mod secrets;
 pub(crate) mod sequence;
 
 use std::collections::BTreeMap;
@@ -14,7 +15,7 @@ use self::health::EarlierFault;
 use super::backup::storage::Storage;
 use super::data::DataFailure;
 use crate::compose::rules::data::is_data_server;
-use crate::data::archive::Archive;
+use crate::data::archive::{Archive, FILES};
 use crate::data::inventory::Inventory;
 use crate::data::problems::{DataProblem, DataState, problems};
 use crate::data::restore::{Mapping, Plan, Selection};
@@ -88,6 +89,8 @@ fn verify(file: File, identity: Identity) -> Result<Archive> {
 pub(crate) struct Restore<'a> {
     control: DataControl<'a>,
     archive: &'a Archive,
+    /// Whether the archive is of this mesh and environment.
+    is_own_archive: bool,
     state: State,
     plan: Plan,
     earlier_faults: BTreeMap<(NodeName, ServiceName), EarlierFault>,
@@ -125,6 +128,7 @@ impl<'a> Restore<'a> {
         Ok(Self {
             control,
             archive,
+            is_own_archive: archive.header.is_from(&control.mesh.name, environment),
             state,
             plan,
             earlier_faults: BTreeMap::new(),
@@ -186,12 +190,17 @@ impl<'a> Restore<'a> {
             name: one.item.name().to_owned(),
             node: one.place.node.clone(),
         });
+        let mut entries: Vec<_> = entries.collect();
+        if header.kind == FILES {
+            // The archive has the paths in the order of their dumps.
+            entries.sort_by(|one, other| (&one.node, &one.name).cmp(&(&other.node, &other.name)));
+        }
         RestoredArchive {
             service: self.control.service.name.clone(),
             from_mesh: header.mesh.clone(),
             from_service: header.service.clone(),
             time: header.time,
-            entries: entries.collect(),
+            entries,
             skipped: self.plan.skipped.clone(),
         }
     }

@@ -64,7 +64,7 @@ pub struct Arguments {
     /// Restore each new archive into a scratch place, check it and remove it
     #[arg(long)]
     verify: bool,
-    /// Stop the service on each machine while its files are copied
+    /// Stop the service on each machine while its files are copied. With --all, also while its databases are
     #[arg(long)]
     stop: bool,
     /// Copy only the files of this machine or @TAG

@@ -21,6 +21,7 @@ use crate::cli::view::backup::{Problems, RestoreView};
 use crate::data::archive::Archive;
 use crate::data::restore::Selection;
 use crate::delivery::Couriers;
+use crate::ops::backup::storage::Storage;
 use crate::ops::data::DataFailure;
 use crate::ops::layout::awaited_elsewhere;
 use crate::ops::restore::{Restore, RestoredArchive, open_archive};
@@ -40,8 +41,8 @@ use crate::types::FindingKind;
     grid restore --all backups              after losing machines or the store\n  \
     grid restore --all s3://b/prod          the same, from a bucket\n\n\
     Verifies the whole archive first, asks before it replaces data, and keeps the replaced data. Writers are shut out \
-    meanwhile. The exit status is 4 if the service or a consumer is unhealthy afterwards, or if the data may lack a \
-    migration.\n\n\
+    meanwhile. The exit status is 4 if the service or a consumer is unhealthy afterwards, if the data may lack a \
+    migration, or if a generated secret has changed since the backup.\n\n\
     --all imports the store if it is lost, pushes to every machine, restores the data that is missing, and starts the \
     services. After an interruption, run it again.")]
 pub struct Arguments {
@@ -109,7 +110,8 @@ fn restore_service(
     let archive = open_archive(&storage, &file, context.identity()?).map_err(failure)?;
     let wait = arguments.wait.unwrap_or_default();
     let mut writing = context.writing_to(directory, loaded, "restore", wait)?;
-    let result = restore_locked(context, &mut writing, arguments, name, &archive);
+    let source = (&storage, file.as_path());
+    let result = restore_locked(context, &mut writing, arguments, name, &archive, source);
     let exit = result
         .as_ref()
         .map_or_else(|error| error.exit, |exit| *exit);
@@ -126,6 +128,7 @@ fn restore_locked(
     arguments: &Arguments,
     name: &str,
     archive: &Archive,
+    source: (&Storage, &Path),
 ) -> crate::cli::Result {
     if goes_to_awaited_machine(context, writing, arguments, name)? {
         writing.loaded.use_declared();
@@ -175,7 +178,17 @@ fn restore_locked(
         restore.observe_users(&access.couriers, context.today);
     }
     match restore.run(store, arguments.force) {
-        Ok(problems) => report(context, &restore, &access.couriers, needs_push, problems),
+        Ok(problems) => {
+            let secrets = restore.changed_secrets(source, &context.identity()?);
+            report(
+                context,
+                &restore,
+                &access.couriers,
+                needs_push,
+                problems,
+                secrets,
+            )
+        }
         Err(cause) if restore.is_unfinished() => {
             Err(failed(cause).hint("`grid push --behind` finishes or undoes the transfer"))
         }
@@ -245,6 +258,7 @@ fn report(
     couriers: &Couriers,
     needs_push: bool,
     mut problems: Vec<DataFailure>,
+    changed_secrets: Vec<DataFailure>,
 ) -> crate::cli::Result {
     let summary = restore.summary();
     print_restored(context, &summary)?;
@@ -257,12 +271,14 @@ fn report(
             .iter()
             .map(|problem| DataFailure::new(Some(&problem.service), &problem.message)),
     );
+    let needs_repair = !problems.is_empty();
+    problems.extend(changed_secrets);
     let exit = report_problems(context, &problems);
     if !mismatches.is_empty() {
         hints(&mismatches)
             .iter()
             .for_each(|hint| context.ui.hint(hint));
-    } else if !problems.is_empty() {
+    } else if needs_repair {
         context.ui.hint("`grid push --all` repairs the services");
     } else if needs_push {
         context

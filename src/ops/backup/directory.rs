@@ -28,6 +28,8 @@ const STORE: &str = "store.grid";
 const INCOMPLETE: &str = "incomplete";
 const MAX_INDEX_BYTES: u64 = 16 << 20;
 const MAX_PARALLEL_READS: usize = 8;
+/// The limit on the dated backups whose store exports a restore searches for a secret.
+const MAX_SEARCHED_BACKUPS: usize = 8;
 const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(10);
 
 /// Stored, so it may only gain optional fields.
@@ -509,6 +511,29 @@ fn read_index(storage: &Storage, directory: &Path) -> io::Result<Index> {
             "its format is unknown: upgrade grid to read it",
         )),
     }
+}
+
+/// The possible store exports for `archive`: the one beside it, and those of the nearby backups that are closest to `time`.
+pub(crate) fn exports_near(
+    storage: &Storage,
+    archive: &Path,
+    mesh: &MeshName,
+    time: Timestamp,
+) -> Vec<PathBuf> {
+    let parents = archive.ancestors().skip(1).take(2);
+    let listed = parents.filter_map(|parent| {
+        let is_current = parent.as_os_str().is_empty();
+        let parent = if is_current { Path::new(".") } else { parent };
+        storage.directories(parent, &format!("{mesh}-")).ok()
+    });
+    let dated = listed.flat_map(|(paths, _)| paths).filter_map(|path| {
+        let distance = time_in_name(&path, mesh)?.duration_since(time).abs();
+        Some((distance, path.join(STORE)))
+    });
+    let closest = dated.collect::<BTreeSet<_>>().into_iter();
+    let closest = closest.take(MAX_SEARCHED_BACKUPS).map(|(_, path)| path);
+    let beside = archive.with_file_name(STORE);
+    [beside].into_iter().chain(closest).collect()
 }
 
 /// The inverse of [`dated_names`].

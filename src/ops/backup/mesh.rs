@@ -6,11 +6,12 @@ use std::fmt::Display;
 use std::path::Path;
 
 use super::directory::BackupDirectory;
+use super::order::Queue;
 use super::storage::Storage;
-use super::{Backup, Destination};
-use crate::data::backup::{Progress, Survey};
-use crate::data::{DataError, Result};
-use crate::mesh::Loaded;
+use super::{Backup, Destination, SavedArchive, Stopped};
+use crate::data::Result;
+use crate::data::backup::{Progress, Source, Survey};
+use crate::mesh::{Loaded, Service};
 use crate::ops::data::{DataFailure, services_with_data};
 use crate::state::persist;
 use crate::store::{Patience, State, Store as _};
@@ -28,14 +29,22 @@ impl Backup<'_> {
             before.deployments.data.backup_order,
         )?;
         self.review(|_, _| true)?;
+        let mut services = Vec::new();
         for name in services_with_data(loaded, &before) {
-            directory.require_own()?;
-            match self.save_readable_data(name, storage, &directory.archive(name)) {
-                Err(cause) if cause.bucket_failure().is_some() => return Err(cause),
-                Err(cause) => self.add_failure(name, cause),
-                Ok(()) => {}
+            match loaded.mesh.services.get(name) {
+                Some(service) => services.push(service),
+                None => self.add_failure(name, "it is deployed, but no longer declared"),
             }
         }
+        let mut stopped = Stopped::new();
+        let queue = Queue::new(services.iter().copied());
+        let saved = self.save_services(queue, &directory, &mut stopped);
+        for service in services {
+            self.resume(service, &mut stopped);
+        }
+        saved?;
+        let archives = &mut self.report.archives;
+        archives.sort_by(|one, other| one.service.cmp(&other.service));
         // The store comes last, so that it has every secret that the data may depend on.
         directory.require_own()?;
         let gate = &self.access.gate;
@@ -65,24 +74,98 @@ impl Backup<'_> {
         self.report.problems.push(problem.during(operation));
     }
 
+    /// After a failure, the caller resumes the services that are left in `stopped`.
+    fn save_services(
+        &mut self,
+        mut queue: Queue<'_>,
+        directory: &BackupDirectory,
+        stopped: &mut Stopped,
+    ) -> Result<()> {
+        let (storage, mut unverified) = (&directory.storage, Vec::new());
+        while let Some(service) = queue.take(|name| stopped.contains_key(name)) {
+            directory.require_own()?;
+            for writer in queue.writers_of(service) {
+                self.stop_writer(writer, &service.name, stopped);
+            }
+            let (name, earlier_problems) = (&service.name, self.report.problems.len());
+            let saved = self.save_readable_data(service, directory, stopped);
+            self.resume(service, stopped);
+            match saved {
+                Err(cause) if cause.bucket_failure().is_some() => return Err(cause),
+                Err(cause) => self.add_failure(name, cause),
+                Ok(None) => {}
+                Ok(Some((mut archive, sources))) => {
+                    archive.complete &= self.report.problems.len() == earlier_problems;
+                    unverified.push((service, sources, archive));
+                }
+            }
+            // A rehearsal is slow, and needs no service to be stopped.
+            if stopped.is_empty() {
+                for (service, sources, mut archive) in unverified.drain(..) {
+                    self.verify(service, &sources, storage, &mut archive);
+                    self.report.archives.push(archive);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// With `--stop`, stops `service` on all its machines before the dump of `provider`. If that fails, its files are
+    /// still saved, one machine after another.
+    fn stop_writer(&mut self, service: &Service, provider: &ServiceName, stopped: &mut Stopped) {
+        let (name, control) = (&service.name, self.access.control(service));
+        if !self.stops || stopped.contains_key(name) || control.gate.is_interrupted() {
+            return;
+        }
+        let result = self.survey(service, None).and_then(|survey| {
+            let sources = survey.sources.clone();
+            if sources.is_empty() {
+                return Ok(());
+            }
+            stopped.insert(name.clone(), survey);
+            self.with_ledger(service, |ledger| {
+                ledger.map_or(Ok(()), |ledger| control.stop_for_backup(ledger, &sources))
+            })
+        });
+        if let Err(cause) = result {
+            self.resume(service, stopped);
+            let text = format!(
+                "{name} kept running during the backup of {provider}, so its files may not match: {cause}"
+            );
+            self.add_gap(name, &text);
+        }
+    }
+
+    /// Starts `service` again, if it is in `stopped`.
+    fn resume(&mut self, service: &Service, stopped: &mut Stopped) {
+        let name = &service.name;
+        if stopped.remove(name).is_some()
+            && let Err(cause) = self.settle(service)
+        {
+            let problem = format!(
+                "failed to start {name} again: {cause}; run `grid push --behind` to resume"
+            );
+            self.add_problems(service, &[problem]);
+        }
+    }
+
     /// An archive lists its entries first, so it is written again without a dump that fails.
     fn save_readable_data(
         &mut self,
-        name: &ServiceName,
-        storage: &Storage,
-        file: &Path,
-    ) -> Result<()> {
-        let service = self.access.loaded.mesh.services.get(name);
-        let service = service.ok_or_else(|| {
-            DataError::Refused("it is deployed, but no longer declared".to_owned())
-        })?;
+        service: &Service,
+        directory: &BackupDirectory,
+        stopped: &mut Stopped,
+    ) -> Result<Option<(SavedArchive, Vec<Source>)>> {
+        let (name, file) = (&service.name, directory.archive(&service.name));
         self.access.control(service).check_gate()?;
-        let earlier_problems = self.report.problems.len();
         let Survey {
             mut sources,
             failures,
             shared_with,
-        } = self.survey(service, None)?;
+        } = match stopped.get_mut(name) {
+            Some(survey) => std::mem::take(survey),
+            None => self.survey(service, None)?,
+        };
         let shared = shared_with
             .map(|other| format!("the keys of {name}, because {other} also uses its server"));
         self.report.unsupported.extend(shared);
@@ -92,14 +175,9 @@ impl Backup<'_> {
         while !sources.is_empty() {
             self.access.control(service).check_gate()?;
             let mut progress = Progress::default();
-            let destination = Destination::File(storage, file);
-            match self.write(service, &sources, destination, &mut progress) {
-                Ok(mut archive) => {
-                    archive.complete &= self.report.problems.len() == earlier_problems;
-                    self.verify(service, &sources, storage, &mut archive);
-                    self.report.archives.push(archive);
-                    break;
-                }
+            let destination = Destination::File(&directory.storage, &file);
+            match self.write(service, &sources, destination, stopped, &mut progress) {
+                Ok(archive) => return Ok(Some((archive, sources))),
                 Err(cause) if cause.bucket_failure().is_some() => return Err(cause),
                 Err(cause) if progress.sizes.len() < sources.len() => {
                     let failed = sources.remove(progress.sizes.len());
@@ -108,7 +186,7 @@ impl Backup<'_> {
                 Err(cause) => return Err(cause),
             }
         }
-        Ok(())
+        Ok(None)
     }
 }
 

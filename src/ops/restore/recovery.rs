@@ -16,6 +16,7 @@ use crate::data::{DataError, Result};
 use crate::mesh::{Loaded, Service};
 use crate::ops::backup::directory::{BackupDirectory, Earlier};
 use crate::ops::backup::retention::EmptiedPart;
+use crate::ops::backup::storage::Storage;
 use crate::ops::data::{DataAccess, DataFailure};
 use crate::ops::text::quoted;
 use crate::push::PushResult;
@@ -31,6 +32,8 @@ pub(crate) struct RecoveryReport {
     /// Whether an earlier command had restored a part of this backup.
     is_repeated: bool,
     pub problems: Vec<DataFailure>,
+    /// The problems that a repeated recovery would not solve.
+    pub changed_secrets: Vec<DataFailure>,
 }
 
 impl RecoveryReport {
@@ -55,7 +58,9 @@ impl RecoveryReport {
 
 /// The verified archives of a backup directory.
 pub(crate) struct Recovery {
-    archives: BTreeMap<ServiceName, Archive>,
+    archives: BTreeMap<ServiceName, (PathBuf, Archive)>,
+    storage: Storage,
+    identity: Identity,
     /// One for each part that has become empty, and for each earlier backup that is skipped.
     pub notes: Vec<Finding>,
     is_forced: bool,
@@ -81,10 +86,12 @@ impl Recovery {
             notes.extend(parts.iter().map(|part| describe_emptied(part, &file)));
             let archive = open_archive(&directory.storage, &file, identity.clone())?;
             require_own_archive(&archive, &file, loaded)?;
-            archives.insert(name.clone(), archive);
+            archives.insert(name.clone(), (file, archive));
         }
         Ok(Self {
             archives,
+            storage: directory.storage.clone(),
+            identity: identity.clone(),
             notes,
             is_forced,
         })
@@ -119,7 +126,7 @@ impl Recovery {
         access: &DataAccess<'_>,
         store: &mut dyn Store,
         service: &Service,
-        archive: &Archive,
+        (file, archive): &(PathBuf, Archive),
         report: &mut RecoveryReport,
     ) -> Result<()> {
         let state = store.load()?;
@@ -151,6 +158,8 @@ impl Recovery {
             restore.check_machines()?;
             report.problems.extend(restore.run(store, self.is_forced)?);
             report.archives.push(restore.summary());
+            let changed = restore.changed_secrets((&self.storage, file), &self.identity);
+            report.changed_secrets.extend(changed);
         }
         Ok(())
     }

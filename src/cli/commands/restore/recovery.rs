@@ -200,6 +200,7 @@ fn conclude(
             "{name} keeps the live data that it has; `grid restore {name} {file}` replaces it"
         )));
     }
+    report.problems.append(&mut report.changed_secrets);
     let restore_exit = report_problems(context, &report.problems);
     if push_exit == Exit::Done && restore_exit != Exit::Done {
         let entry = context.entry(&writing, restore_exit);
