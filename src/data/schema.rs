@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::inventory::{Dataset, Inventory};
+use crate::compose::rules::migrations::migrates_files;
 use crate::mesh::Service;
 use crate::state::data::{RestoredSchema, SchemaVersion};
 use crate::state::deployment::Deployment;
@@ -48,14 +49,6 @@ pub(super) fn migrators(service: &Service, dataset: &Dataset) -> BTreeSet<Servic
         None if migrates_files(service) => BTreeSet::from([service.name.clone()]),
         _ => BTreeSet::new(),
     }
-}
-
-pub(crate) fn migrates_files(service: &Service) -> bool {
-    let mut wants = service
-        .consumes
-        .values()
-        .filter_map(|consumption| consumption.wants.sql());
-    !wants.any(|wants| wants.writes())
 }
 
 /// The versions that migrated the live data. `None` stands for an unknown, earlier one.

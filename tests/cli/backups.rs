@@ -11,6 +11,7 @@ mod layouts;
 mod listings;
 mod mesh;
 mod moment;
+mod own_migrations;
 mod retention;
 mod secrets;
 mod slow_buckets;

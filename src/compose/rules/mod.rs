@@ -9,6 +9,7 @@ pub mod identities;
 pub(crate) mod jobs;
 pub mod kind_change;
 pub(crate) mod leaders;
+pub(crate) mod migrations;
 mod outline;
 pub(crate) mod predecessors;
 pub(crate) mod provider_departure;

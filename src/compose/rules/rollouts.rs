@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use camino::Utf8PathBuf;
 
+use super::migrations::starts_without_data;
 use crate::compose::World;
 use crate::compose::schedule::Outlook;
 use crate::compose::sources::normalize;
@@ -140,6 +141,9 @@ pub(crate) fn select<'a>(
             let cannot_wait = !service.consumes.is_empty() || goal.held.is_some();
             identify(stored, name, manifest).filter(|found| found.is_marked && cannot_wait)
         })?,
+        None if goal.held.is_none() && starts_without_data(world, goal, service, node) => {
+            return None;
+        }
         None => Selected {
             version: version_for_new_machine(world, goal, name)?,
             is_marked: true,
@@ -264,7 +268,7 @@ pub(crate) fn missing_provider<'a>(
 }
 
 /// The version that `node` last acknowledged, if it is known.
-fn acknowledged<'a>(
+pub(super) fn acknowledged<'a>(
     world: &World<'a>,
     name: &ServiceName,
     node: &NodeName,

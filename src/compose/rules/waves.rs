@@ -2,8 +2,11 @@
 //!
 //! The wave follows from the number of machines that have the target, so an interrupted rollout resumes where it was.
 
+use std::iter;
+
 use jiff::civil::Date;
 
+use super::migrations::{is_due, starts_without_data};
 use super::rollouts::{Goals, identify, select, updated};
 use super::services::outline;
 use crate::compose::World;
@@ -38,22 +41,30 @@ pub(crate) fn next_waves(
         .collect();
     pending.retain(|node| stored.migrates_on.as_ref().is_none_or(|only| only == *node));
     // An unsettled machine may already have the target, so it takes up a place in the wave.
-    pending.sort_by_key(|node| (!may_have_target(world, service, node), !is_named(node)));
+    // The first migration of a further machine may fail, and must not halt a rollback of the others.
+    pending.sort_by_key(|node| {
+        let is_further = starts_without_data(world, goal, service, node);
+        let is_settled = !may_have_target(world, service, node);
+        (is_settled, is_further, !is_named(node))
+    });
+    let has_own_migration = |node: &&NodeName| is_due(world, goal, service, node);
     let is_ready = |node: &&NodeName| {
         let outline = outline(world, goals, node);
         !outline.waits.contains_key(name) && !outline.revoked.contains(name)
     };
-    let mut ready = pending.into_iter().filter(is_ready);
+    let mut ready = pending.into_iter().filter(is_ready).peekable();
     let (mut waves, mut done) = (Vec::new(), updated(world, service, goal.target.id).len());
     while waves.len() < count {
-        let migrates = migrates && waves.is_empty();
+        let migrates =
+            (migrates && waves.is_empty()) || ready.peek().is_some_and(has_own_migration);
         let size = if migrates {
             1
         } else {
             policy.left_in_wave(done, service.nodes.len())
         };
+        let members = iter::from_fn(|| ready.next_if(|node| migrates || !has_own_migration(node)));
         let wave = Wave {
-            nodes: ready.by_ref().take(size).cloned().collect(),
+            nodes: members.take(size).cloned().collect(),
             migrates,
         };
         if wave.nodes.is_empty() {

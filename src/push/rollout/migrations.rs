@@ -1,6 +1,7 @@
 //! Records the migrations that have run, and repeats one for a database that is not the one on which it ran.
 
 use crate::compose::World;
+use crate::compose::rules::migrations::migrates_on_each_machine;
 use crate::compose::rules::rollouts::identify;
 use crate::compose::rules::waves::reachable;
 use crate::delivery::{Progress, SendRequest};
@@ -9,7 +10,7 @@ use crate::push::inputs::Inputs;
 use crate::push::stored_state::StoredState;
 use crate::state::sent::Machine;
 use crate::store::{State, StoreError};
-use crate::types::{Finding, FindingKind, ServiceName, Severity};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
 
 /// Applies `--migrate`, and chooses the machine again for the migrations that an earlier push left.
 pub(in crate::push) fn start_migrations(
@@ -47,20 +48,10 @@ pub(in crate::push) fn repeat_migration(
         .services
         .get(name)
         .is_some_and(|stored| stored.is_migrated);
-    let service = inputs
-        .mesh
-        .services
-        .get(name)
-        .filter(|_| has_run && has_migration(inputs, name));
-    let Some(node) = service.and_then(|service| {
-        reachable(
-            &state.scheduled_world(inputs.mesh),
-            service,
-            inputs.options.today,
-        )
-        .next()
-        .cloned()
-    }) else {
+    if !has_run || !has_migration(inputs, name) {
+        return Ok(());
+    }
+    let Some(node) = next_machine(inputs, state, name, None) else {
         return Ok(());
     };
     state.edit_deployment(name, |deployment| {
@@ -70,9 +61,26 @@ pub(in crate::push) fn repeat_migration(
     state.record_all()
 }
 
+/// The machine that repeats the migration first, or after the `previous` one.
+fn next_machine(
+    inputs: &Inputs<'_>,
+    state: &StoredState<'_>,
+    name: &ServiceName,
+    previous: Option<&NodeName>,
+) -> Option<NodeName> {
+    let service = inputs.mesh.services.get(name)?;
+    let world = state.scheduled_world(inputs.mesh);
+    let mut nodes = reachable(&world, service, inputs.options.today);
+    let follows = |node: &&NodeName| {
+        previous.is_none_or(|previous| *node > previous && migrates_on_each_machine(service))
+    };
+    nodes.find(follows).cloned()
+}
+
 /// Records a success that the machine reports. The outcome of a failed send does not tell: a send that has closed an
 /// account ends as rolled back even if it fails before or in its migration.
 pub(in crate::push) fn observe_migration(
+    inputs: &Inputs<'_>,
     state: &mut StoredState<'_>,
     request: &SendRequest,
     progress: &Progress,
@@ -84,16 +92,33 @@ pub(in crate::push) fn observe_migration(
         && step == "migrated"
         && request.bundle.manifest.migrations().contains_key(name)
     {
-        record_migration(state, name);
+        record_migration(inputs, state, name, &request.target.node.name);
     }
 }
 
-/// Also ends a repeated migration, and the mismatch that a restore has recorded.
-pub(in crate::push) fn record_migration(state: &mut StoredState<'_>, name: &ServiceName) {
+/// Passes a repeated migration on to the next machine that has data of its own. The last one ends the mismatch that a
+/// restore has recorded.
+pub(in crate::push) fn record_migration(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+    name: &ServiceName,
+    node: &NodeName,
+) {
+    let stored = state.deployments.services.get(name);
+    let mut due = stored.and_then(|stored| stored.migrates_on.clone());
+    if due.as_ref() == Some(node) {
+        due = next_machine(inputs, state, name, Some(node));
+        if let Some(next) = &due {
+            state.machine(next).force_reapply([name]);
+        }
+    }
     state.edit_deployment(name, |deployment| {
         deployment.is_migrated = true;
-        deployment.migrates_on = None;
+        deployment.migrates_on.clone_from(&due);
     });
+    if due.is_some() {
+        return;
+    }
     state.edit_data(|records| {
         for data in records.services.values_mut() {
             data.restored_schemas.remove(name);

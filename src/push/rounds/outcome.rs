@@ -49,7 +49,7 @@ impl Run<'_> {
         if let Outcome::Applied(applied) = &outcome {
             self.record_applied(request, applied);
             for name in request.bundle.manifest.migrations().keys() {
-                record_migration(&mut self.state, name);
+                record_migration(self.inputs, &mut self.state, name, node);
             }
         }
         let external_consumer_notes =

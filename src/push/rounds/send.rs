@@ -205,7 +205,7 @@ impl Run<'_> {
                 let warnings = &mut self.progress.accounts.read_back_warnings;
                 warnings.observe(node, &progress);
                 if let Some(request) = by_node.get(node) {
-                    observe_migration(&mut self.state, request, &progress);
+                    observe_migration(inputs, &mut self.state, request, &progress);
                 }
                 self.progress.data.observe(node, &progress);
                 self.progress.isolation.observe(node, &progress);

@@ -62,11 +62,11 @@ fn an_older_backup_is_named_until_a_migration_or_a_rollback() {
     bench
         .grid(&["push", "--behind", "--migrate", "app"])
         .exits(0);
-    assert_eq!(bench.read("log").matches("migrate").count(), 1);
+    assert_eq!(bench.read("log").matches("migrate").count(), 2);
     bench.grid(&RESTORE).exits(4);
     bench.grid(&["rollback", "app"]).exits(0);
     bench.grid(&["push", "--all"]).exits(0);
-    assert_eq!(bench.read("log").matches("migrate").count(), 1);
+    assert_eq!(bench.read("log").matches("migrate").count(), 2);
     bench.grid(&["rollback", "app", "--end"]).exits(0);
     upgrade(&bench, "v2", "v3");
 }
@@ -125,7 +125,7 @@ fn an_older_store_starts_no_version_but_the_target() {
     bench.grid(&["push", "--behind"]).exits(4);
     std::fs::remove_file(bench.path("log.broken")).unwrap();
     bench.grid(&["push", "--resume"]).exits(0);
-    assert_eq!(bench.read("log"), "migrate v2\nstart v2\nstart v2\n");
+    assert_eq!(bench.read("log"), "migrate v2\nstart v2\n".repeat(2));
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn a_recovery_with_a_newer_checkout_starts_only_that_version() {
     upgrade(&bench, "v1", "v2");
     lose(&bench, &["m", "n", ".grid"]);
     bench.grid(&["restore", "--all", "safe", "--yes"]).exits(0);
-    assert_eq!(bench.read("log"), "migrate v2\nstart v2\nstart v2\n");
+    assert_eq!(bench.read("log"), "migrate v2\nstart v2\n".repeat(2));
 }
 
 #[test]
