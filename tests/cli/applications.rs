@@ -482,40 +482,51 @@ fn the_login_runs_no_command_in_a_directory_of_the_user() {
 }
 
 #[test]
-fn check_warns_of_a_scheduler_on_several_machines() {
+fn a_process_that_only_schedules_runs_on_one_machine_and_a_scheduling_worker_gets_a_warning() {
     let bench = one_service("");
     let check = |nodes: &str, process: &str| {
         let machines = "nodes = { a.address = '10.0.0.1', b.address = '10.0.0.2' }";
         bench.file("mesh.toml", &format!("mesh.name = 'm'\n{machines}\n[services.app]\nnodes = [{nodes}]\nrun.tick = {process}\n"));
         bench.grid(&["check"])
     };
-    for (nodes, process, is_expected) in [
+    let has_unit = |node| {
+        let release = bench.grid(&["compose", node]).exits(0).all();
+        release.contains("tick.service")
+    };
+    for (process, is_everywhere, has_warning) in [
+        ("['venv/bin/celery', '-A', 'shop', 'beat']", false, false),
+        ("['sh', '-c', 'cd x && supercronic tab 2>&1']", false, false),
+        ("['php', 'artisan', 'schedule:work']", false, false),
         (
-            "'a', 'b'",
-            "['venv/bin/celery', '-A', 'shop', 'beat']",
+            "{ command = ['celery', 'beat'], everywhere = true }",
             true,
-        ),
-        ("'a', 'b'", "['sh', '-c', 'exec celery worker -B']", true),
-        ("'a', 'b'", "['php', 'artisan', 'schedule:work']", true),
-        (
-            "'a', 'b'",
-            "['celery', 'worker', '--without-heartbeat']",
             false,
         ),
         (
-            "'a', 'b'",
-            "{ command = ['celery', 'beat'], everywhere = false }",
+            "['celery', 'beat', '-S', 'redbeat.RedBeatScheduler']",
+            true,
             false,
         ),
-        ("'a'", "['celery', 'beat']", false),
+        ("['celery', 'worker', '--without-heartbeat']", true, false),
+        ("['sh', '-c', 'exec celery worker -B']", true, true),
+        ("['sh', '-c', 'supercronic tab & exec serve']", true, true),
+        ("['python', 'manage.py', 'run_huey']", true, true),
+        (
+            "{ command = ['celery', 'worker', '-B'], everywhere = false }",
+            false,
+            false,
+        ),
     ] {
-        let warnings = check(nodes, process).exits(0).stderr();
+        let warnings = check("'a', 'b'", process).exits(0).stderr();
         assert_eq!(
             warnings.contains("`everywhere = false`"),
-            is_expected,
+            has_warning,
             "{process}"
         );
+        assert_eq!(["a", "b"].map(has_unit), [true, is_everywhere], "{process}");
     }
+    let warnings = check("'a'", "['celery', 'worker', '-B']").exits(0).stderr();
+    assert!(!warnings.contains("everywhere"), "{warnings}");
     check("'a'", "{ command = ['serve'], everywhere = false }\nweb = { domains = ['a.example'], https = false }")
         .exits(3)
         .prints("serves `web` cannot have `everywhere = false`");

@@ -7,19 +7,50 @@ use super::connection::{self, binding};
 use super::{Composer, serving};
 use crate::compose::application::enforces_tls;
 use crate::compose::files::{Files, locate, owner_of, seconds};
-use crate::compose::rules::kind_change;
 use crate::compose::rules::provider_departure::account_endpoint;
+use crate::compose::rules::{kind_change, singletons};
 use crate::compose::{ComposeError, World};
 use crate::kinds;
 use crate::mesh::{FileContent, Limits, Node, Service};
 use crate::provision::secrets;
 use crate::state::bundle::Content;
 use crate::state::manifest::{Bound, Grants, ServiceManifest, Step, default_mode};
+use crate::state::step_inputs::restart_causes;
 use crate::state::steps::{CALLEE_MARKER, PRIVATE_MARKER, SETTINGS_FILE};
 use crate::types::ServiceName;
 
 impl Composer {
+    /// A surplus scheduler leaves only when the service restarts anyway, since an upgrade of grid must restart nothing.
     pub(super) fn declared(
+        &self,
+        world: &World<'_>,
+        node: &Node,
+        service: &Service,
+        bound: &BTreeMap<ServiceName, Bound>,
+        grants: Option<&Grants>,
+        files: &mut Files<'_>,
+    ) -> Result<ServiceManifest, ComposeError> {
+        let name = &service.name;
+        let surplus = singletons::surplus(world, service, &node.name);
+        let held = world.machine(&node.name).holds(name);
+        if let Some(held) = held.filter(|_| !surplus.is_empty()) {
+            let as_deployed = Service {
+                everywhere: &service.everywhere | &surplus,
+                ..service.clone()
+            };
+            let mut trial = Files::new(name, None);
+            trial.entries.clone_from(&files.entries);
+            trial.serving = Arc::clone(&files.serving);
+            let mut new = self.manifest(world, node, &as_deployed, bound, grants, &mut trial)?;
+            new.again = held.again;
+            if restart_causes(name, held, &new).is_none() {
+                return self.manifest(world, node, &as_deployed, bound, grants, files);
+            }
+        }
+        self.manifest(world, node, service, bound, grants, files)
+    }
+
+    fn manifest(
         &self,
         world: &World<'_>,
         node: &Node,

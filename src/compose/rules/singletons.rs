@@ -23,12 +23,9 @@ fn singletons<'a>(
     world: &'a World<'a>,
     service: &'a Service,
 ) -> impl Iterator<Item = Singleton<'a>> {
-    let single = service
-        .application
-        .run
-        .iter()
-        .filter(|(_, process)| process.is_single);
-    single.map(move |(process, _)| Singleton {
+    let names = service.application.run.keys();
+    let single = names.filter(|name| service.is_single(name));
+    single.map(move |process| Singleton {
         world,
         service,
         process,
@@ -43,6 +40,15 @@ impl Singleton<'_> {
     fn may_run_on(&self, node: &NodeName) -> bool {
         let mut held = self.world.machine(node).possible();
         held.any(|(name, held)| *name == self.service.name && self.is_in(held))
+    }
+
+    /// Whether `node` runs the process beside its machine, and only the default of `everywhere` objects.
+    fn is_surplus_on(&self, node: &NodeName) -> bool {
+        let process = self.service.application.run.get(self.process);
+        let held = self.world.machine(node).holds(&self.service.name);
+        process.is_some_and(|process| !process.is_single)
+            && held.is_some_and(|held| self.is_in(held))
+            && self.machine() != Some(node)
     }
 
     /// The machine that may still run the process at a former address.
@@ -87,7 +93,34 @@ pub(in crate::compose) fn elsewhere(
     others.map(|singleton| singleton.process.clone()).collect()
 }
 
-/// A warning for each daemon of a deployed service that no declared machine runs, or whose machine is on hold.
+/// The schedulers that `node` has kept from the time when they ran on every machine.
+pub(in crate::compose) fn surplus(
+    world: &World<'_>,
+    service: &Service,
+    node: &NodeName,
+) -> BTreeSet<ProcessName> {
+    let kept = singletons(world, service).filter(|singleton| singleton.is_surplus_on(node));
+    kept.map(|singleton| singleton.process.clone()).collect()
+}
+
+fn surplus_warning(singleton: &Singleton<'_>) -> Option<Finding> {
+    let (name, process) = (&singleton.service.name, singleton.process);
+    let mut nodes = singleton.service.nodes.iter();
+    let node = nodes.find(|node| singleton.is_surplus_on(node))?;
+    let text = format!(
+        "the scheduler {name}.{process} also runs on {node} until {name} next changes, and starts every periodic task again"
+    );
+    let remedy = "to stop it there now, give it `everywhere = false` and push".to_owned();
+    Some(
+        FindingKind::Process
+            .warning(text)
+            .of(name)
+            .with_remedy(remedy),
+    )
+}
+
+/// A warning for each daemon of a deployed service that no declared machine runs, that several run, or whose machine is
+/// on hold.
 pub(crate) fn stranded(world: &World<'_>, today: Date) -> Vec<Finding> {
     let services = world
         .mesh
@@ -136,6 +169,6 @@ pub(crate) fn stranded(world: &World<'_>, today: Date) -> Vec<Finding> {
         )
     };
     all.filter(|singleton| !singleton.service.stopped.contains(singleton.process))
-        .filter_map(warning)
+        .filter_map(|singleton| surplus_warning(&singleton).or_else(|| warning(singleton)))
         .collect()
 }

@@ -68,11 +68,30 @@ pub(crate) struct Process {
     pub directives: BTreeMap<UnitSection, Vec<String>>,
 }
 
+impl Process {
+    /// Whether this is a daemon that does nothing but start periodic tasks.
+    pub fn only_schedules(&self) -> bool {
+        let command = self.command.words().join(" ");
+        let is_worker =
+            |word: &&str| ["worker", "multi", "flower"].contains(word) || word.contains("huey");
+        // A shell may start another daemon in the background.
+        let starts_several = command.replace("&&", "").replace(">&", "").contains('&');
+        self.schedule.is_none()
+            && self.socket.is_none()
+            && is_scheduler(&command)
+            && !words_of(&command).iter().any(is_worker)
+            && !starts_several
+    }
+}
+
+fn words_of(command: &str) -> Vec<&str> {
+    let is_separator = |c: char| !c.is_alphanumeric() && !"-_.".contains(c);
+    command.split(is_separator).collect()
+}
+
 /// Whether `command` starts a known scheduler, each instance of which would enqueue every periodic task.
 pub(crate) fn is_scheduler(command: &str) -> bool {
-    let words: Vec<_> = command
-        .split(|c: char| !c.is_alphanumeric() && !"-_.".contains(c))
-        .collect();
+    let words = words_of(command);
     let has = |any: &[&str]| words.iter().any(|word| any.contains(word));
     // RedBeat takes a lock.
     (has(&["celery"]) && has(&["beat", "--beat", "-B"]) && !command.contains("redbeat"))

@@ -63,6 +63,9 @@ pub struct Service {
     pub(crate) caches: Vec<CachePattern>,
     /// Names in `run` of the declared version.
     pub(crate) stopped: BTreeSet<ProcessName>,
+    /// The schedulers in `run` with `everywhere = true`. In the process, this would change the version.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) everywhere: BTreeSet<ProcessName>,
     /// The key `private`.
     pub(crate) is_private: Option<bool>,
     /// The key `provides.public`.
@@ -141,6 +144,7 @@ impl Service {
             has_local_balancer: false,
             caches: Vec::new(),
             stopped: BTreeSet::new(),
+            everywhere: BTreeSet::new(),
             is_private: None,
             is_public: None,
             states_tls: false,

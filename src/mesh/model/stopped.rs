@@ -1,4 +1,4 @@
-//! `stopped`: the processes and schedules that must not run. The key is no part of a version.
+//! The processes that do not run, or not on every machine. `stopped` is no part of a version.
 
 use std::collections::BTreeSet;
 
@@ -12,6 +12,17 @@ impl Service {
             self.application.run.contains_key(*name) && self.serving_key(name).is_none()
         };
         self.stopped.iter().filter(applies).cloned().collect()
+    }
+
+    /// Whether the daemon `name` runs on one machine. The default is no part of a version, since it would change its ID.
+    pub(crate) fn is_single(&self, name: &ProcessName) -> bool {
+        let process = self.application.run.get(name);
+        process.is_some_and(|process| {
+            process.is_single
+                || (process.only_schedules()
+                    && !self.everywhere.contains(name)
+                    && self.serving_key(name).is_none())
+        })
     }
 
     /// The key that directs clients to the process `name`, which therefore cannot be stopped.

@@ -1,10 +1,12 @@
 //! Parses and validates the keys of a service that describe its application and its data.
 
+use super::raw::application::OrTable;
 use super::service::{Draft, Drafts};
 use super::{
     application, assets, caches, container, drain, follows, persist, raw, renamed, setup, stopped,
 };
 use crate::mesh::Service;
+use crate::mesh::application::Process;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 
 /// The limit on the entries of `persist`, `caches` and `assets`. The machine checks each entry on every send.
@@ -32,6 +34,15 @@ pub(super) fn read(raw: &raw::Service, service: &mut Service, problems: &mut Vec
     service.has_fixed_port = raw.web.as_ref().is_some_and(|web| web.value.port.is_some())
         || processes.any(|process| process.socket.is_some());
     service.stopped = raw.stopped.iter().cloned().collect();
+    for (name, entry) in &raw.run {
+        let process = service.application.run.get(name);
+        if let OrTable::Table(table) = &entry.value
+            && table.everywhere.as_ref().is_some_and(|flag| flag.value)
+            && process.is_some_and(Process::only_schedules)
+        {
+            service.everywhere.insert(name.clone());
+        }
+    }
     service.is_private = raw.private;
     service.drain = (raw.drain.as_ref()).and_then(|table| drain::read(table, problems));
     service.follows.clone_from(&raw.follows);

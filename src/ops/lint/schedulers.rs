@@ -1,4 +1,4 @@
-//! Warns of a scheduler that runs on several machines.
+//! Warns of a worker on several machines that also schedules, like `celery worker -B`.
 
 use crate::mesh::Loaded;
 use crate::mesh::application::is_scheduler;
@@ -8,7 +8,11 @@ pub(super) fn run(loaded: &Loaded) -> Vec<String> {
     for (name, service) in &loaded.mesh.services {
         let count = service.nodes.len();
         for (key, process) in loaded.mesh.application(name).daemons() {
-            if count > 1 && !process.is_single && is_scheduler(&process.command.words().join(" ")) {
+            if count > 1
+                && !process.is_single
+                && !process.only_schedules()
+                && is_scheduler(&process.command.words().join(" "))
+            {
                 notes.push(format!(
                     "the scheduler `run.{key}` of {name} runs on {count} machines, and each starts every periodic task; give it `everywhere = false`"
                 ));

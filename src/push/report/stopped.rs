@@ -23,11 +23,8 @@ impl<'a> StoppedProcess<'a> {
         for (service, declared) in &world.mesh.services {
             for process in &declared.stopped {
                 let mut found = Self::of(world, service, process);
-                let definition = declared.application.run.get(process);
                 // Only one machine has the unit of such a daemon.
-                if definition.is_some_and(|definition| definition.is_single)
-                    && found.is_known_somewhere()
-                {
+                if declared.is_single(process) && found.is_known_somewhere() {
                     found.unknown_on.clear();
                 }
                 all.push(found);

@@ -328,6 +328,27 @@ says "tasks.beat runs only on added, which is on hold"
 edit /^hold/d
 seen "it stayed single in a rollback to before that key, and its machine on hold was a warning"
 
+# Without the key, this is the state that an earlier release of grid has left.
+cat >>"$MESH/mesh.toml" <<END
+[services.cron]
+nodes = ["added", "box"]
+run.idle = ["sleep", "infinity"]
+run.beat = { command = ["sh", "-c", "exec sleep infinity", "celery", "beat"], everywhere = true }
+END
+grid 0 push --behind
+idle=$(unit cron.idle InvocationID)
+edit 's/, everywhere = true//'
+grid 0 push --all
+says "the scheduler cron.beat also runs on box"
+expect "$idle" unit cron.idle InvocationID
+echo 'env.VERSION = "2"' >>"$MESH/mesh.toml"
+grid 0 push --behind
+silent "also runs on"
+expect active unit cron.beat ActiveState added
+expect inactive unit cron.beat ActiveState box
+edit '/^.services.cron/,$d'
+seen "the default of everywhere restarted nothing, and left one scheduler after the next version"
+
 # With `apply`, this neighbour restarts alone and before `app`. Its new version is in a job when the rollback begins.
 cp "$MESH/mesh.toml" "$B/before.toml"
 cat >>"$MESH/mesh.toml" <<END

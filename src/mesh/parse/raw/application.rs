@@ -298,7 +298,8 @@ pub(crate) struct Process {
     pub socket: Option<At<Scalar>>,
     /// Runs the command at these times instead of continuously, like "daily" or "Mon 03:00". See systemd.time(7).
     pub schedule: Option<At<String>>,
-    /// Whether the process runs on every machine of the service, or on one. Default: true, but false with `schedule`.
+    /// Whether the process runs on every machine of the service, or on one. Default: true, but false with `schedule`,
+    /// and for a program that only schedules, like `celery beat`.
     pub everywhere: Option<At<bool>>,
     /// The longest run of a scheduled command, like "30m". Default: no limit.
     pub timeout: Option<At<crate::mesh::parse::strings::JobLimit>>,
