@@ -12,6 +12,8 @@ printf '\n%s begin\n' "$mark"
 variables="" launcher=""
 GRID_RELEASE=$root/current
 if [ "$service" ]; then
+	# The mark stays with a copy that a move has retired.
+	[ ! -f "$root/paused/$service" ] || refuse "a move, a restore or a backup has paused $service, or its data has moved"
 	GRID_RELEASE=$root/current/services/$service
 	[ -d "$GRID_RELEASE" ] || refuse "$service is not deployed: $GRID_RELEASE was not found"
 	if [ "$records_files" ]; then

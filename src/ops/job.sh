@@ -2,6 +2,8 @@
 # Starts the unit $1 of a scheduled process, or joins its current run, and prints the run's journal until it ends.
 # systemd owns the run, so the end of this script does not affect it.
 unit=$1 position=--lines=all rounds=0
+service=${unit%.*.service}
+service=${service##*.}
 
 property() { systemctl show --value --property "$1" "$unit"; }
 # journald drops the lines of a unit beyond its rate limit, and so the final error of a long run. It reads a unit's own
@@ -32,8 +34,15 @@ follow_while() {
 	print_new "$@"
 }
 
-is_starting() { kill -0 "$starter" 2>/dev/null; }
+# The mark stays with a copy that a move has retired.
+is_paused() { [ -f "${GRID_RELEASE%/current}/paused/$service" ]; }
+is_starting() {
+	kill -0 "$starter" 2>/dev/null || return
+	# A pause that began just before the start has found no run to stop.
+	! is_paused || systemctl stop --quiet --no-ask-password "$unit" || :
+}
 start_run() {
+	! is_paused || fail "a move, a restore or a backup has paused $service, or its data has moved"
 	journalctl --sync
 	print_new --unit="$unit" --lines=1 >/dev/null
 	systemctl start --quiet --no-ask-password "$unit" &

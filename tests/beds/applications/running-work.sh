@@ -283,6 +283,18 @@ edit /^run.worker/d
 warns_of_kill push --behind
 seen "a push, a restart, a backup and the removal of the worker each warned of its kill"
 
+GRID_STOP_AT=reopening GRID_STOP_FILE=$B/stopped "$GRID" --mesh "$MESH" backup app "$B/paused.age" --stop 2>/dev/null &
+backup=$!
+within 120 test -e "$B/stopped"
+at box rm -f /srv/job-url
+grid 4 run app report
+says "has paused app"
+at box test ! -e /srv/job-url
+rm "$B/stopped"
+wait "$backup"
+grid 0 run app report
+seen "no job started while its service was paused"
+
 machines added
 cat >>"$MESH/mesh.toml" <<END
 [nodes.added]

@@ -2,7 +2,7 @@
 //! The bed `backups` has a real database, and `running-work` a real job.
 
 use super::interruptions::kill_at;
-use super::{SECOND_MACHINE, wrap};
+use super::{SECOND_MACHINE, with_data, wrap};
 use crate::support::{Bench, one_service};
 
 const STOP: [&str; 5] = ["backup", "--all", "safe", "--stop", "--yes"];
@@ -96,4 +96,27 @@ fn the_writers_start_again_after_a_failed_dump_or_a_killed_backup() {
         .prints("tables/ on m is left out")
         .prints("backed up media/ on m, media/ on n");
     assert_nothing_is_paused(&bench);
+}
+
+#[test]
+fn no_command_starts_during_a_pause_or_on_a_retired_copy() {
+    let bench = with_data("");
+    let write = ["--", "touch", "media/invoice"];
+    for phase in ["verifying", "retiring"] {
+        kill_at(&bench, &["move", "app", "n", "--yes"], phase);
+        for command in [
+            &["run", "app", "--node", "m"][..],
+            &["exec", "m", "--service", "app"],
+        ] {
+            bench
+                .grid(&[command, &write].concat())
+                .exits(4)
+                .prints("has paused app");
+        }
+        bench.grid(&["exec", "m", "--", "true"]).exits(0);
+    }
+    assert!(!bench.path("m/data/app/media/invoice").exists());
+    bench.grid(&["push", "--behind"]).exits(0);
+    bench.grid(&[&["run", "app"][..], &write].concat()).exits(0);
+    assert!(bench.path("n/data/app/media/invoice").exists());
 }
