@@ -33,8 +33,9 @@ pub(crate) fn wait(
                 Some(_) if *provider == to.provider => format!("set {key}"),
                 Some(_) => format!("set {key} in place of `consumes.{}`", to.provider),
             };
+            let copy = super::copying::advice((mesh, fleet), from, to);
             format!(
-                "{name} keeps its deployed version, because it would switch from {from} to {to} ({evidence}); to keep the data, {edit}, or copy it to the new database first"
+                "{name} keeps its deployed version, because it would switch from {from} to {to} ({evidence}); to keep the data, {edit}{copy}"
             )
         }
         Edit::Machine { node } => {

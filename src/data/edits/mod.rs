@@ -3,6 +3,7 @@
 //! [`find`] lists the suspect edits, and a push inspects their data. The service of an edit that waits keeps its
 //! deployed entry, or the push withholds the placement.
 
+mod copying;
 mod deployed_values;
 mod detection;
 pub(crate) mod messages;

@@ -141,6 +141,41 @@ grid 0 push --behind
 has_total shop 2
 seen "a switch to an empty database waited through a rotation, a rollback and a recovery, and one to a database with tables did not"
 
+# The check needs a table, and so fails on an empty database unless the migration runs there.
+cp "$MESH/mesh.toml" "$MESH/mesh.toml.before"
+needs_table=""
+[ "$KIND" != postgresql ] ||
+  needs_table='migrate = ["sh", "sql", "CREATE TABLE IF NOT EXISTS t ()"]\ncheck = ["sh", "sql", "TABLE t"]'
+# shellcheck disable=SC2016
+echo 'psql -X "$(cat bindings/db/uri)" -c "$1"' >"$MESH/sql"
+declare_writer() { # DATABASE
+  declare_shop 5 "db.database = \"$1\"\npersist = [\"uploads\/\"]\n$needs_table"
+  sed -i "s/content = '5' }/&, { path = 'sql', source = 'sql' }/" "$MESH/mesh.toml"
+}
+declare_writer shop
+grid 0 push --behind
+declare_writer copied
+grid 4 push --behind
+# shellcheck disable=SC2016
+grep -m 1 'to copy it instead' "$OUT" | grep -o '`grid [^`]*' | cut -c 7- >"$B/commands"
+expect 6 grep -c . "$B/commands"
+while read -r words; do (cd "$B" && eval "grid 0 $words --yes"); done <"$B/commands"
+expect copied cat "$(binding web shop db)/database"
+expect 2 as shop 'SELECT total()'
+as shop 'ALTER TABLE orders ADD extra int'
+grid 0 push --all
+seen "the printed commands copied a writer's database to its new one"
+
+cp "$B/route" "$B/route.before"
+sed -i "1i ls $B/machines/web/paused >$B/paused 2>&1" "$B/route"
+grid 0 backup --all "$B/stopped-backups" --stop --yes --accept-empty
+cp "$B/route.before" "$B/route"
+expect shop cat "$B/paused"
+expect "" ls "$B/machines/web/paused"
+mv "$MESH/mesh.toml.before" "$MESH/mesh.toml"
+grid 0 push --behind --accept-data shop
+seen "with --stop, a writer with files was stopped during the dump of its database"
+
 mkdir "$MESH/env"
 stage() { # OPTIONS OF SHOP, DATABASE OF REPORTS
   {
