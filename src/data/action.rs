@@ -59,6 +59,10 @@ pub(crate) enum Action {
     ResetFailures,
     /// Reports the files that the service has written outside `persist`.
     ReviewFiles,
+    /// Names those that the declared `caches` do not match either.
+    FindUnsaved,
+    /// Tells whether the service's directory has [`Call::subpath`].
+    FindPath,
     /// Keeps writers out.
     Shut,
     /// Prints the properties that a dump lacks.
@@ -108,6 +112,8 @@ impl Action {
             Self::StartConsumer => "start-consumer",
             Self::ResetFailures => "reset-failures",
             Self::ReviewFiles => "review-files",
+            Self::FindUnsaved => "find-unsaved",
+            Self::FindPath => "find-path",
             Self::Shut => "shut",
             Self::Describe => "describe",
             Self::Dump => "dump",
@@ -127,7 +133,7 @@ impl Action {
     /// Completes "failed to … the data".
     pub(super) fn verb(self) -> &'static str {
         match self {
-            Self::FindOwnFile => "inspect",
+            Self::FindOwnFile | Self::FindPath => "inspect",
             Self::CountDumps => "look for dumps of",
             Self::ReadClock | Self::EndSessions => "release the locks on",
             Self::ListReplaced => "list the replaced copies of",
@@ -140,7 +146,7 @@ impl Action {
             Self::StopConsumer | Self::StopWorkers => "stop a consumer of",
             Self::StartConsumer => "start a consumer of",
             Self::ResetFailures => "reset the failure count of a consumer of",
-            Self::ReviewFiles => "search for files outside",
+            Self::ReviewFiles | Self::FindUnsaved => "search for files outside",
             Self::Undo => "reopen",
             Self::Finish => "switch to",
             Self::StampMigration => "record the migration of",
@@ -179,6 +185,8 @@ impl Action {
             | Self::Count
             | Self::ResetFailures
             | Self::ReviewFiles
+            | Self::FindUnsaved
+            | Self::FindPath
             | Self::Create => INSPECTION_TIMEOUT,
             Self::DumpSchema | Self::Preflight => SCHEMA_TIMEOUT,
             _ => TRANSFER_TIMEOUT,
@@ -229,7 +237,7 @@ pub(crate) struct Call<'a> {
     pub describes: bool,
     /// The persistent directory that contains the path to load, if that path is not persistent itself.
     pub parent: Option<&'a str>,
-    /// The place of the path to load in the input, if the input is a directory above that path.
+    /// The place of the path to load in the input, if the input is a directory above that path. Or a path to find.
     pub subpath: Option<&'a str>,
     /// The paths that a search passes over, without a trailing slash.
     pub excluded: &'a [String],

@@ -13,6 +13,12 @@ use crate::state::data::{Item, Place};
 const MAX_LISTING_MIB: usize = 256;
 const DIRECTORY: &str = "directory";
 
+pub(crate) struct UnsavedFiles {
+    pub names: String,
+    /// The edits of `persist` and `caches`. `None` if the declared `persist` has the files, and has yet to arrive.
+    pub remedies: Option<String>,
+}
+
 /// The type or checksum of each path.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Listing(BTreeMap<Vec<u8>, String>);
@@ -93,6 +99,25 @@ impl DataControl<'_> {
             None if answer.lines().last() == Some("end") => Ok(None),
             None => Err(self.error(call, "the answer is incomplete")),
         }
+    }
+
+    /// The files outside `persist` that the service would leave at `place`.
+    pub fn unsaved_files(&self, place: &Place) -> Result<Option<UnsavedFiles>> {
+        let answer = self.ask(Call::new(Action::FindUnsaved, place, &[]))?;
+        let field = |key| answer.lines().find_map(|line| line.strip_prefix(key));
+        Ok(field("files ").map(|names| UnsavedFiles {
+            names: sanitize(names),
+            remedies: field("remedies ").map(sanitize),
+        }))
+    }
+
+    /// Whether the service's directory at `place` has anything at `path`.
+    pub fn has_path(&self, place: &Place, path: &str) -> Result<bool> {
+        let call = Call {
+            subpath: Some(path),
+            ..Call::new(Action::FindPath, place, &[])
+        };
+        Ok(self.ask(call)?.lines().any(|line| line == "found"))
     }
 
     /// A file at `from` that `to` lacks. The source is read first, since both may be one mount that gains files.

@@ -77,7 +77,7 @@ lock_directory() {
 }
 
 case $action in
-inspect | find-own-file | count | dumps | replaced | mark | create) ;;
+inspect | find-* | count | dumps | replaced | mark | create) ;;
 *) check_fence ;;
 esac
 case $action in

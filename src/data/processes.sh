@@ -90,5 +90,4 @@ stop-consumer) stop_consumer ;;
 stop-workers) stop_workers ;;
 start-consumer) start_consumer ;;
 reset-failures) reset_failures ;;
-review-files) review_directory && review_containers ;;
 esac

@@ -14,10 +14,12 @@ use crate::delivery::invocation::ScriptExit;
 use crate::delivery::{Couriers, Secrets, Target, container_data};
 use crate::kinds::{Endpoint, Owner, Provider, data_argument};
 use crate::mesh::application::unit_prefix;
+use crate::mesh::{FileContent, FilePath};
 use crate::mesh::{Mesh, Node, SecretSource};
 use crate::shell_library;
 use crate::state::data::{Item, Place};
 use crate::state::persist;
+use crate::types::ServiceName;
 use crate::types::shell::ShellScript;
 
 impl DataMachines for Couriers {
@@ -96,7 +98,6 @@ impl<'a> ActionScript<'a> {
                     | Action::StopWorkers
                     | Action::StartConsumer
                     | Action::ResetFailures
-                    | Action::ReviewFiles
             ) =>
             {
                 let web_unit = web_unit(request.mesh, service);
@@ -105,13 +106,20 @@ impl<'a> ActionScript<'a> {
                     .set("prefix", &unit_prefix(&request.mesh.name, service));
                 container_data::define_in(&mut body)
                     .include(shell_library::BASICS)
-                    .include(shell_library::CACHES)
-                    .include(shell_library::SERVICE_DIRECTORY)
-                    .include(shell_library::COMMAND_FILES)
-                    .include(shell_library::SQLITE)
-                    .include(shell_library::UNSAVED_FILES)
-                    .include(include_str!("unsaved_files.sh"))
                     .include(include_str!("processes.sh"));
+                Vec::new()
+            }
+            _ if matches!(
+                call.action,
+                Action::ReviewFiles | Action::FindUnsaved | Action::FindPath
+            ) =>
+            {
+                add_review_settings(&mut settings, request, service);
+                container_data::define_in(&mut body);
+                for fragment in shell_library::FILE_REVIEW {
+                    body.include(fragment);
+                }
+                body.include(include_str!("unsaved_files.sh"));
                 Vec::new()
             }
             Some(server) => {
@@ -120,7 +128,10 @@ impl<'a> ActionScript<'a> {
                 password_line(request)?
             }
             None => {
-                settings.set("items", &item_arguments(request).join("\n"));
+                let caches = persist::render_caches(&request.service.caches);
+                settings
+                    .set("items", &item_arguments(request).join("\n"))
+                    .set("declared_caches", &caches);
                 add_file_actions(&mut body, request);
                 Vec::new()
             }
@@ -319,6 +330,33 @@ fn password_line(request: Request<'_>) -> Result<Vec<u8>> {
     Ok(line)
 }
 
+/// `holder` is the name under which the machine has the service.
+fn add_review_settings(settings: &mut ShellScript, request: Request<'_>, holder: &ServiceName) {
+    let service = request.service;
+    let templates = service
+        .files
+        .iter()
+        .filter_map(|file| match (&file.path, &file.content) {
+            (FilePath::Release(path), FileContent::Template(_)) => {
+                Some(format!("services/{holder}/{path}"))
+            }
+            _ => None,
+        });
+    settings
+        .set(
+            "request_templates",
+            &templates.collect::<Vec<_>>().join("\n"),
+        )
+        .set("subpath", request.call.subpath.unwrap_or_default());
+    // A backup has only the paths that the machine keeps.
+    if request.call.action == Action::FindUnsaved {
+        let paths: Vec<_> = service.persist.iter().map(ToString::to_string).collect();
+        settings
+            .set("declared_persist", &paths.join("\n"))
+            .set("declared_caches", &persist::render_caches(&service.caches));
+    }
+}
+
 fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
     let owner = request.service.owner.as_ref();
     let image = &request.service.application.image;
@@ -332,6 +370,7 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
         .set("subpath", request.call.subpath.unwrap_or_default())
         .set("excluded", &request.call.excluded.join("\n"))
         .include(shell_library::BASICS)
+        .include(shell_library::CACHES)
         .include(shell_library::ENTER)
         .include(shell_library::VOLUME_RECORD)
         .include(include_str!("files/paths.sh"))

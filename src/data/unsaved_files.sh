@@ -1,41 +1,38 @@
 # shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2034,SC2086,SC2154,SC3043
-# Reports the files that $service has written outside `persist` and `caches`.
-# Those that would stop a deploy are problems.
+# Reports the files that $service would lose with its machine.
 
-# Prints the paths of the selected directory for which the receiver would refuse a new version.
-print_data_at_risk() {
-	local path written caches
-	read_caches "$root/current"
-	for path in $(print_stray_data "$root/current"); do is_within_cache "$path" || say "$path"; done
-	written=$(print_unsaved_files)
-	[ "$written" ] || return 0
-	print_difference "$(for path in $written; do is_incidental "$path" || say "$path"; done)" "$(print_command_files)"
-	# The changes of a database may be in its write-ahead log alone.
-	written=$(say "$written" | sed 's/-wal$//' | sort -u)
-	for path in $(in_chunks print_paged_files "$written"); do
-		! is_sqlite "$directory/$path" || say "$path"
-	done
-}
-print_directory_problem() (
-	IFS=$nl svc=$service releases=$root/releases
-	set -f
+# The controller shortens a longer message.
+max_line_bytes=130
+
+# Sets $paths, and fails if there are none. Runs in a subshell.
+select_unsaved() {
+	svc=$service
 	exec 2>/dev/null
-	locate_directory "$root/current" && [ -f "$record.time" ] && [ ! -f "$directory/.container" ] || exit 0
-	paths=$(print_data_at_risk)
-	[ "$paths" ] || exit 0
-	entries=$(print_entries "$root/current" 5 "$paths")
-	entries=$(print_toml_items "${entries:-${paths%%"$nl"*}}")
-	say "grid-problem: the backup omits the files that $svc has written in $entries; add each to \`persist\` or \`caches\`"
-)
-review_directory() {
-	local problem
-	problem=$(print_directory_problem)
-	if [ "$problem" ]; then say "$problem"; else print_unsaved_warning "$service" | sed 's/^/grid-note: warning: /'; fi >&2
+	select_running_directory && find_unsaved && paths=$(print_unsaved) && [ "$paths" ]
 }
+review_directory() (
+	select_unsaved || exit 0
+	omitted="the files that $svc has written, such as $(name_unsaved "$paths")"
+	say "grid-problem: the backup omits $omitted; $(print_remedies "$paths")"
+)
 # The review of containers fails for a database that a restart would delete.
 review_containers() {
 	local messages status=0 risk="a restart would delete the SQLite data"
-	messages=$(on_containers review 2>&1) || status=$?
+	messages=$(on_containers review-backup 2>&1) || status=$?
 	say "$messages" | sed "/$risk/{ s/^.*$risk/grid-problem: the backup omits the SQLite data/; s/$tab/ /g; }" >&2
 	case $messages in *"$risk"*) ;; *) return $status ;; esac
 }
+# Prints "files NAMES", and "remedies TEXT" unless $declared_persist has them all.
+find_unsaved_files() (
+	select_unsaved || exit 0
+	persistent=$(for path in $declared_persist; do say "${path%/}"; done)
+	others=$(for path in $paths; do is_within "$persistent" "${path%/}" || say "$path"; done)
+	say "files $(name_unsaved "${others:-$paths}")"
+	[ -z "$others" ] || say "remedies $(print_remedies "$others")"
+)
+
+case $action in
+review-files) review_directory >&2 && review_containers ;;
+find-unsaved) find_unsaved_files ;;
+find-path) [ ! -e "$live/$subpath" ] || echo found ;;
+esac

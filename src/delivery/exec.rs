@@ -191,13 +191,11 @@ impl Job<'_, '_> {
             (None, None) => ("run", request.command.to_shell()),
         };
         let mut script = resumable_script();
-        let records_files = request.service.is_some() && !self.is_internal;
-        if records_files {
-            script
-                .include(shell_library::BASICS)
-                .include(shell_library::CACHES)
-                .include(shell_library::COMMAND_FILES)
-                .include(shell_library::SERVICE_DIRECTORY);
+        let reports_files = request.service.is_some() && !self.is_internal;
+        if reports_files {
+            for fragment in shell_library::FILE_REVIEW {
+                script.include(fragment);
+            }
         }
         let (error_bytes, error_lines) = if self.is_internal {
             KEPT_INTERNAL_ERRORS
@@ -215,7 +213,7 @@ impl Job<'_, '_> {
                 request.service.as_ref().map_or("", ServiceName::as_str),
             )
             .set("is_durable", if self.is_durable { "1" } else { "" })
-            .set("records_files", if records_files { "1" } else { "" })
+            .set("reports_files", if reports_files { "1" } else { "" })
             .include(shell_library::DISKS)
             .include(include_str!("exec.sh"));
         script

@@ -1,4 +1,4 @@
-# Runs the command of `grid exec`. exec.rs sets $mark, $limit, $root, $service, $is_durable, $records_files,
+# Runs the command of `grid exec`. exec.rs sets $mark, $limit, $root, $service, $is_durable, $reports_files,
 # $error_bytes and $error_lines, and ends the script with a call to one of the run functions.
 #
 # shellcheck shell=sh disable=SC2034,SC2154
@@ -8,6 +8,18 @@ refuse() {
 	printf '%s refused %s\n' "$mark" "$1"
 	exit 0
 }
+# Runs in a subshell.
+select_files() {
+	svc=$service
+	exec </dev/null 2>/dev/null
+	select_running_directory && find_unsaved
+}
+# Names the files that were written during the command, and that the next version would wait for.
+report_files() (
+	select_files && paths=$(print_difference "$(print_unsaved)" "$earlier_files") && [ "$paths" ] || exit 0
+	printf '%s warning the next version of %s will wait for new files, such as %s; %s\n' \
+		"$mark" "$service" "$(name_unsaved "$paths")" "$(print_remedies "$paths")"
+)
 printf '\n%s begin\n' "$mark"
 variables="" launcher=""
 GRID_RELEASE=$root/current
@@ -16,10 +28,7 @@ if [ "$service" ]; then
 	[ ! -f "$root/paused/$service" ] || refuse "a move, a restore or a backup has paused $service, or its data has moved"
 	GRID_RELEASE=$root/current/services/$service
 	[ -d "$GRID_RELEASE" ] || refuse "$service is not deployed: $GRID_RELEASE was not found"
-	if [ "$records_files" ]; then
-		svc=$service releases=$root/releases
-		locate_directory "$root/current" && application_stamps=$(print_application_stamps) || records_files=""
-	fi
+	[ -z "$reports_files" ] || earlier_files=$(select_files && print_unsaved)
 	cd "$GRID_RELEASE" || refuse "cannot enter $GRID_RELEASE"
 	if [ -f "$root/current/commands/$service/exec" ]; then
 		# It changes to the service's user and loads the environment.
@@ -49,7 +58,7 @@ start() {
 stop() { kill -TERM "-$command" || kill "$command"; }
 # Reports the command's status $1. A durable command has succeeded only once its writes are on disk.
 report_end() {
-	[ -z "$records_files" ] || record_command_files "$application_stamps" </dev/null
+	[ -z "$reports_files" ] || report_files
 	if [ "$is_durable" ] && [ "$1" = 0 ] && [ -d "$root" ] && command -v sync >/dev/null; then
 		find_other_disks "$root"
 		# shellcheck disable=SC2086 # plain paths

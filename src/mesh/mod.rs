@@ -10,6 +10,7 @@ mod load;
 pub(crate) mod model;
 mod name_setting;
 pub(crate) mod parse;
+pub(crate) mod persist_directories;
 mod store_setting;
 mod tree;
 mod validate;

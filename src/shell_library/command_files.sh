@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2015,SC2034,SC2086,SC2154,SC3013,SC3043
-# Tells the files that the operator's commands have written in the selected directory from those of the application.
+# Tells the files that declared commands have written in the selected directory from those of the application.
 #
 # A stamp is the line "DATE TIME ZONE ./PATH". The record "commands" has those that a command left, so a file counts as
 # the application's from its next change. So does a file that the application had written before the command.
@@ -53,8 +53,14 @@ record_command_files() {
 record_rewritten_output() {
 	local stamps
 	stamps=$(print_application_stamps) && [ "$stamps" != "$1" ] || return 0
-	record_command_files "$1$nl$(print_other_stamps "$stamps" "$(print_output_paths | sed 's/^/- - - /')")"
+	record_command_files "$1$nl$(print_other_stamps "$stamps" "$(print_known_paths | sed 's/^/- - - /')")"
 }
+# Prints "./PATH" for each file that the deployment or a command has made.
+print_known_paths() {
+	print_output_paths
+	sed -n 's,^=,./,p' "$record.files"
+	cut -d " " -f 4- "$record.commands"
+} 2>/dev/null
 print_command_files() {
 	[ -s "$record.commands" ] || [ -s "$record.output" ] || return 0
 	{
@@ -67,10 +73,10 @@ print_command_files() {
 record_start_output() (
 	cd "$directory" || exit 0
 	read_caches "$root/current"
-	# These stop no version anyway.
-	caches="$caches$nl*.log${nl}log/${nl}logs/$nl/tmp/$nl.*/"
 	build_cache_test
-	output=$(timeout 20 find . ! -path . $cache_test -prune -o -type f -newer "$1" -size -131072 -exec sha256sum {} +)
+	output=$(timeout 20 find . ! -path . $cache_test -prune -o -type f -newer "$1" -size -131072 -print)
+	output=$(for path in $output; do is_disposable "${path#./}" || say "$path"; done)
+	[ -z "$output" ] || output=$(say "$output" | tr "\n" "\0" | timeout 20 xargs -0 sha256sum)
 	if [ "$output" ] && [ -s "$2" ]; then
 		varying=$({ print_difference "$output" "$(cat "$2")" && cat "$2"; } | print_summed_paths | select_lines -d)
 		[ -z "$varying" ] || output=$(say "$output" && in_chunks print_small_sizes "$varying")

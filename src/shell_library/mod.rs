@@ -32,6 +32,7 @@ pub(crate) const VERDICTS: &str = include_str!("verdicts.sh");
 
 // The controller sends these with each use.
 pub(crate) const ADDRESSES: &str = include_str!("addresses.sh");
+pub(crate) const ADVICE: &str = include_str!("advice.sh");
 pub(crate) const BASICS: &str = include_str!("basics.sh");
 pub(crate) const BOOT_PORTS: &str = include_str!("boot_ports.sh");
 pub(crate) const CACHES: &str = include_str!("caches.sh");
@@ -44,3 +45,16 @@ pub(crate) const SYSTEM: &str = include_str!("system.sh");
 pub(crate) const UNIT_STATES: &str = include_str!("unit_states.sh");
 pub(crate) const UNSAVED_FILES: &str = include_str!("unsaved_files.sh");
 pub(crate) const VOLUME_RECORD: &str = include_str!("volume_record.sh");
+pub(crate) const WRITTEN_FILES: &str = include_str!("written_files.sh");
+
+/// Finds a service's unsaved files, and words the remedies: [`ADVICE`] with all that it needs.
+pub(crate) const FILE_REVIEW: [&str; 8] = [
+    BASICS,
+    CACHES,
+    COMMAND_FILES,
+    SERVICE_DIRECTORY,
+    SQLITE,
+    WRITTEN_FILES,
+    UNSAVED_FILES,
+    ADVICE,
+];

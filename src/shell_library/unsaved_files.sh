@@ -1,95 +1,93 @@
 # shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2034,SC2086,SC2154,SC3013,SC3043
-# Warns of the files that a service has written in its directory, outside `persist` and `caches`.
+# The one rule for pushes, moves, backups and commands: which files would a service lose with its directory?
 #
-# Needs: BASICS, CACHES, SERVICE_DIRECTORY, $root
-# Provides: is_disposable, is_incidental, is_placeholder, print_entries, summarize_unsaved, print_stray_data,
-#   print_unsaved_warning
+# Needs: COMMAND_FILES, SERVICE_DIRECTORY, SQLITE, WRITTEN_FILES and all that it needs; $request_templates if known
+# Provides: find_unsaved, print_unsaved, select_running_directory, print_stray_data, is_written_database,
+#   is_rewritable_data, is_from_visitor, is_placeholder, is_template, has_image
 
-# Whether the file $1 needs no entry in `persist`: a log, bytecode, or the journal of a database.
-is_disposable() {
-	case /$1 in
-	/ | *.log | *.log[.-]* | */log/* | */logs/* | */nohup.out | *.pyo | *.class | *.elc | /tmp/* | */.next/cache/*) ;;
-	*-wal | *-shm | *-journal) [ -f "$directory/${1%-*}" ] ;;
-	*) return 1 ;;
-	esac
-}
-# Whether the file $1 stops neither a deploy nor a backup, unless it is a database.
-is_incidental() { case /$1 in */.*/*) ;; *) is_disposable "$1" ;; esac }
+# Whether $svc has an image in release $1 or $2.
+has_image() { [ -f "$releases/$1/services/$svc/.container" ] || [ -f "$releases/$2/services/$svc/.container" ]; }
+# Whether the relative path $1 of $svc is rendered from a template, and so cannot be in `persist`.
+is_template() { has_line "${request_templates-}" "services/$svc/$1"; }
 # Whether the file $1 may exist only so that its directory does.
 is_placeholder() {
 	case /$1 in */.git* | */.keep | */.htaccess | */README* | */delete.me | */empty) ;; *) return 1 ;; esac
 }
-# Prints the paths of the selected directory that belong to the deployment, other than placeholders.
-print_deployed_paths() {
-	local path delivered paths
-	delivered=$(cut -b69- "$1/sums")
-	paths=$(
-		for path in $delivered; do case $path in "services/$svc/"*) say "${path#services/"$svc"/}" ;; esac done
-		cut -b2- "$record.files"
+# Whether the file $1 counts even if it appeared during a start. Packages and bundles have such directories too.
+is_from_visitor() {
+	case /$1 in */node_modules/* | */site-packages/* | */vendor/* | */static/* | */.next/*) return 1 ;; esac
+	is_upload "$1" && ! is_placeholder "$1"
+}
+is_incidental() {
+	case $1 in *-wal | *-shm | *-journal) [ ! -f "$directory/${1%-*}" ] || return 0 ;; esac
+	is_disposable "$1"
+}
+# Whether a change to the delivered file $1 is the application's data, and no drift.
+is_rewritable_data() {
+	case $1 in bindings/* | grants.*) return 1 ;; esac
+	is_data_file "$1" && ! is_template "$1" && ! is_disposable "$1"
+}
+
+# Whether the relative path $1 in the selected directory is a database with contents that the sums file $2 lacks.
+# Committed rows may be in the write-ahead log alone. A reader leaves that log empty.
+is_written_database() {
+	is_sqlite "$directory/$1" && ! is_within_cache "$1" || return 1
+	[ -s "$directory/$1-wal" ] || [ "$(print_modified "${directory%/services/*}" "$2" "services/$svc/$1")" ]
+}
+# Prints the databases among the written files $1 of the selected directory.
+print_written_databases() {
+	local candidates path
+	candidates=$(for path in $1; do
+		# Since Python 3.13, Celery keeps the times of its last runs in a database.
+		case ${path##*/} in celerybeat-schedule*) continue ;; esac
+		# A held web process had started before the deployment ended, so its later rows come from requests.
+		is_from_start "$path" && [ ! -s "$record.started" ] || say "${path%-wal}"
+	done | LC_ALL=C sort -u)
+	for path in $(in_chunks print_paged_files "$candidates"); do
+		! is_written_database "$path" "$releases/$old/sums" || say "$path"
+	done
+}
+
+# Prints those of the written files $1 that are not delivered, or are delivered data that has changed.
+print_changed_files() {
+	local path data changed
+	data=$(for path in $1; do ! is_rewritable_data "$path" || say "services/$svc/$path"; done)
+	changed=$(
+		print_difference "$(for path in $1; do say "services/$svc/${path#./}"; done)" \
+			"$(cut -b69- "$releases/$old/sums" "$releases/$new/sums")"
+		[ -z "$data" ] || print_modified "${directory%/services/*}" "$releases/$old/sums" \
+			"$({ say "$data" && cut -b69- "$releases/$old/sums"; } | select_lines -d)"
 	)
-	for path in $paths; do is_placeholder "$path" || say "$path"; done
-}
-# Prints the paths that an entry of `persist` must not contain: code, templates, and the paths that other keys name.
-print_fixed_paths() {
-	local path caches
-	for path in $deployed; do
-		case ${path##*.} in
-		png | jpg | jpeg | gif | svg | webp | ico | pdf | txt | html | json | csv | db | sqlite*) ;;
-		*) say "$path" ;;
-		esac
+	for path in $changed; do
+		path=${path#services/"$svc"/}
+		# A directory stands for a name that a line cannot hold.
+		[ ! -d "$directory/$path" ] || path=${path%/}/
+		is_incidental "$path" || say "$path"
 	done
-	for path in ${request_templates-}; do say "${path#services/"$svc"/}"; done
-	read_caches "$1"
-	for path in $caches; do case $path in /*) path=${path#/} && say "${path%/}/" ;; esac done
-	cut -sf3 "$1/commands/$svc/persist"
-	cut -sf2 "$1/commands/$svc/dependencies.key"
 }
-has_path_below() { case $nl$1 in *"$nl$2"*) ;; *) return 1 ;; esac }
-# Sets $entry to the top directory of the path $1 in which nothing is deployed, or else to its own directory, or to $1.
-select_entry() {
-	local rest="$1"
-	entry=""
-	while [ "${rest#*/}" != "$rest" ]; do
-		entry=$entry${rest%%/*}/ rest=${rest#*/}
-		has_path_below "$deployed" "$entry" || has_path_below "$fixed" "$entry" || return 0
-	done
-	[ "$entry" ] && ! has_path_below "$fixed" "$entry" || entry=$1
+print_moved_in() { (cd "$directory" && find "$@" -prune -cnewer "$record.started") | cut -b3-; }
+# Prints those of the files $1 that the first start has written. A file that was moved here later keeps its old time.
+print_start_files() {
+	local path early
+	early=$(for path in $1; do [ ! -f "$directory/$path" ] || ! is_from_start "$path" || say "$path"; done)
+	print_difference "$early" "$(in_chunks print_moved_in "$(for path in $early; do
+		[ ! "$record.time" -nt "$directory/$path" ] || say "./$path"
+	done)")"
 }
-# Prints up to $2 entries of `persist` that would keep the paths $3 with release directory $1. None lies in another.
-print_entries() {
-	local deployed fixed path entry other found="" count=0
-	deployed=$(print_deployed_paths "$1")
-	fixed=$(print_fixed_paths "$1")
-	for path in $3; do
-		for entry in $found; do case $path in "${entry%/}"/*) continue 2 ;; esac done
-		select_entry "$path"
-		case $entry in *[*?\\[:cntrl:]]* | bindings/* | grants.*) continue ;; esac
-		found=$(for other in $found; do case $other in "${entry%/}"/*) ;; *) say "$other" ;; esac done)$nl$entry
-		[ $((count += 1)) -lt "$2" ] || break
-	done
-	for entry in $found; do say "$entry"; done
-}
-# Prints the first entries for the files in the input, as the items of an array.
-summarize_unsaved() {
-	local path paths
-	paths=$(while IFS= read -r path; do is_disposable "$path" || say "$path"; done)
-	[ -z "$paths" ] || print_toml_items "$(print_entries "$root/current" 5 "$paths")"
-}
-# Prints the files of the selected directory that are newer than its deployment, and are not delivered.
-print_unsaved_files() {
-	local path cache_test caches since="$record.time" list="$root/current/commands/$svc/persist"
-	[ ! "$record.started" -nt "$since" ] || since=$record.started
-	read_caches "$root/current"
-	# shellcheck disable=SC2013 # IFS is a newline
-	[ ! -f "$list" ] || for path in $(cut -sf3 "$list"); do caches=$caches$nl/$path; done
-	build_cache_test
-	cd "$directory" && timeout 20 find . ! -path . $cache_test -prune -o -type f -newer "$since" -print |
-		awk -v home="./services/$svc" 'FILENAME != "-" { delivered[substr($0, 67)]; next }
-			/^\.\// && !((home substr($0, 2)) in delivered) { print substr($0, 3) }' "$root/current/sums" -
+# Prints those of the written files $1 in the selected directory that only the application can have made.
+print_application_files() {
+	local path changed
+	# Without this record, the output of the build looks the same.
+	[ -f "$record.time" ] && ! has_image "$old" "$new" || return 0
+	changed=$(print_changed_files "$1")
+	[ "$changed" ] || return 0
+	print_difference "$changed" "$(for path in $(print_start_files "$changed"; print_command_files); do
+		is_from_visitor "$path" || say "$path"
+	done)"
 }
 # Prints the paths of the selected directory that lead to files in data/, although the release directories "$@" do not
 # persist them. The link stays after the push that added an entry has failed.
-# A rebuild leaves such links too.
+# Carried files have such links too.
 print_stray_data() {
 	local entry path kept persistent
 	list_directory "$root/data/$svc"
@@ -111,13 +109,34 @@ print_stray_data() {
 		if [ -d "$entry" ]; then say "$path/"; else say "$path"; fi
 	done
 }
-print_unsaved_warning() ( # SERVICE
-	IFS=$nl svc=$1 releases=$root/releases
+# The listing omits persistent paths, unless the application has just replaced the link of one.
+print_outside_persist() {
+	local path persistent
+	persistent=$(each_persistent "$releases/$new" print_persistent)
+	for path in $1; do is_within "$persistent" "$path" || is_within "$persistent" "${path%-wal}" || say "$path"; done
+}
+# Sets $databases, $files and $strays, the paths that lead into data/.
+find_unsaved() {
+	local listing written="" path caches
+	databases="" files="" strays=""
+	read_caches "$releases/$new" "$releases/$old"
+	if [ -d "$root/data/$svc" ] && ! has_image "$old" "$new"; then
+		for path in $(print_stray_data "$releases/$old" "$releases/$new"); do
+			is_within_cache "$path" || strays=$strays$path$nl
+		done
+	fi
+	! is_untouched || return 0
+	listing=$(print_listing /dev/null)
+	! has_line "$listing" "*" || written=$(print_outside_persist "$(print_later_files "$listing")")
+	[ -z "$written" ] || databases=$(print_written_databases "$written") files=$(print_application_files "$written")
+}
+# Prints the results of find_unsaved, with the databases first.
+print_unsaved() { [ -z "$databases" ] || say "$databases"; print_difference "$files$nl$strays" "$databases"; }
+
+# Outside the receiver, selects the directory of $svc and the current release. Runs in a subshell.
+select_running_directory() {
+	IFS=$nl releases=$root/releases request_indexed=1
 	set -f
-	exec 2>/dev/null
-	locate_directory "$root/current" && [ -f "$record.time" ] && [ ! -f "$directory/.container" ] || exit 0
-	unsaved=$(print_stray_data "$root/current"; print_unsaved_files)
-	[ "$unsaved" ] && unsaved=$(say "$unsaved" | summarize_unsaved)
-	[ -z "$unsaved" ] ||
-		say "backups omit the files that $svc has written in $unsaved, and a new version would lack them;${tab}add each to \`persist\` or \`caches\`"
-)
+	old=$(readlink "$root/current") && old=${old##*/} && new=$old && locate_directory "$releases/$old" &&
+		[ -f "$record.time" ] && ! has_image "$old" "$new"
+}

@@ -25,6 +25,10 @@ pub(crate) enum Edit {
     Machine { node: NodeName },
     /// A broker leaves its machine.
     Broker { node: NodeName },
+    /// A service leaves its directory on `node`, where it is named `holder`, for another machine or name.
+    Departure { holder: ServiceName, node: NodeName },
+    /// An entry of `persist` names a file, but the checkout has a directory there.
+    MissingSlash { path: String },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,7 +59,13 @@ pub(crate) struct EditRecord {
 impl Edit {
     /// Whether the declared version may rely on the edit, and so must wait with it.
     pub fn concerns_version(&self) -> bool {
-        matches!(self, Self::Path { .. } | Self::Database { .. })
+        matches!(
+            self,
+            Self::Path { .. }
+                | Self::Database { .. }
+                | Self::Departure { .. }
+                | Self::MissingSlash { .. }
+        )
     }
 
     pub fn predecessor(&self) -> Option<&ServiceName> {

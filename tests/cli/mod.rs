@@ -36,6 +36,7 @@ mod json_output;
 mod kept_versions;
 mod lasting_holds;
 mod login_warnings;
+mod lost_directories;
 mod managed_servers;
 mod mistakes;
 mod moved_data;

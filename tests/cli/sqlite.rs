@@ -89,7 +89,7 @@ fn a_first_write_during_the_build_is_seen() {
 }
 
 #[test]
-fn repairs_and_rotations_keep_the_database_and_a_rollback_sets_it_aside() {
+fn repairs_rotations_and_rollbacks_keep_the_database() {
     require!("sqlite3");
     let bench = deployed(&[TABLE]);
     bench.file("key.j2", "{{ secrets.key }}");
@@ -107,8 +107,8 @@ fn repairs_and_rotations_keep_the_database_and_a_rollback_sets_it_aside() {
     bench.grid(&["rotate", "--secret", "key", "--yes"]).exits(0);
     bench.grid(&["push", "--all"]).exits(0);
     assert_has_row(&bench);
-    let rolled_back = bench.grid(&["rollback", "app"]).exits(0);
-    rolled_back.prints("set aside db.sqlite3");
+    bench.grid(&["rollback", "app"]).exits(0);
+    assert_has_row(&bench);
     assert_eq!(bench.read("m/current/services/app/code"), "1");
 }
 
@@ -137,10 +137,33 @@ fn with_mock_container() -> Bench {
 }
 
 fn push_to_mock_container(bench: &Bench) -> Seen {
-    let script = "mount --bind run /run && exec \"$0\" push --all";
+    beside_mock_container(bench, "push --all")
+}
+
+fn beside_mock_container(bench: &Bench, line: &str) -> Seen {
+    let script = &format!("mount --bind run /run && exec \"$0\" {line}");
     let mut command = bench.around("unshare");
     command.args(["--mount", "sh", "-c", script, env!("CARGO_BIN_EXE_grid")]);
-    bench.seen(command.output().unwrap(), &["push"])
+    bench.seen(command.output().unwrap(), &[line])
+}
+
+#[test]
+fn a_backup_fails_for_the_files_of_a_container_that_are_not_disposable() {
+    require!("root", "unshare");
+    let bench = with_mock_container();
+    let mut diff = String::new();
+    for (change, path, code) in [
+        ("A", "srv/var/cache/page", 0),
+        ("A", "etc/nginx/default.conf", 0),
+        ("C", "srv/server.js", 0),
+        ("A", "srv/files/photo", 4),
+    ] {
+        bench.file(&format!("process/root/{path}"), "written");
+        diff += &format!("{change} /{path}\n");
+        bench.file("diff", &diff);
+        let backup = beside_mock_container(&bench, "backup --all backups").exits(code);
+        assert_eq!(backup.all().contains("such as /srv/files/photo"), code == 4);
+    }
 }
 
 #[test]

@@ -65,7 +65,7 @@ fn the_printed_line_keeps_the_files() {
         "uploads/it's \"a\"/*",
     ];
     paths.iter().for_each(|path| write(&bench, path));
-    let refusal = push(&bench, "2").exits(4).prints("which deletes them");
+    let refusal = push(&bench, "2").exits(4).prints("set: caches = [");
     assert_has(&bench, "1", &paths);
     let line = printed_line(&refusal);
     assert_eq!(
@@ -97,13 +97,15 @@ fn the_error_names_a_declared_directory_that_conflicts_with_its_line() {
 }
 
 #[test]
-fn caches_deletes_the_files_and_accept_data_sets_them_aside_once() {
+fn a_new_cache_and_accept_data_set_the_files_aside_once() {
     let bench = deployed("");
     write(&bench, "thumbnails/a");
     push(&bench, "2").exits(4).prints("--accept-data app");
     declare(&bench, "caches = ['/thumbnails/']");
-    push(&bench, "2").exits(0);
-    assert!(!bench.path("m/set-aside").exists());
+    push(&bench, "2").exits(0).prints("set aside thumbnails/a");
+    write(&bench, "thumbnails/b");
+    let output = push(&bench, "2b").exits(0).all();
+    assert!(!output.contains("set aside"), "{output}");
 
     write(&bench, "uploads/a");
     push(&bench, "3").exits(4);
@@ -157,33 +159,26 @@ fn other_services_arrive_and_a_rollback_goes_ahead() {
     assert_eq!(bench.read("m/current/services/other/a"), "new");
     assert_has(&bench, "2", &["uploads/a"]);
     let rollback = bench.grid(&["rollback", "app", "--to", "1"]).exits(0);
-    rollback.prints("set aside uploads/a");
-    assert_has(&bench, "1", &[]);
+    rollback.prints("links to the files that it has written: uploads");
+    assert_has(&bench, "1", &["uploads/a"]);
 }
 
 #[test]
-fn logs_hidden_directories_and_the_files_of_commands_stop_no_version() {
+fn the_files_of_apply_stop_no_version_but_those_of_a_command_do() {
     let bench = deployed("");
     bench.edit("['true']", "['sh', '-c', 'date +%N >applied']");
     push(&bench, "1").exits(0);
     bench.grid(&["restart", "app"]).exits(0);
-    for path in ["log/a", "error.log", ".npm/a", "lib/.state/a", "tmp/a"] {
+    for path in ["log/a", "error.log", ".npm/a", "tmp/a"] {
         write(&bench, path);
     }
-    let exec = |script: &str| {
-        let command = ["exec", "--service", "app", "--", "sh", "-c", script];
-        bench.grid(&command).exits(0);
-    };
-    exec("mkdir reports; echo 1 >reports/a");
-    exec("echo 2 >'dump b.sql'");
     push(&bench, "2").exits(0).prints("set aside");
 
-    // The application writes each of these too, before or after the command.
-    write(&bench, "before");
-    exec("echo 1 >>before; echo 1 >after; echo 1 >own");
-    write(&bench, "after");
+    let script = "sleep 0.02; mkdir reports; echo 1 >reports/a; echo 2 >error.log";
+    let command = ["exec", "--service", "app", "--", "sh", "-c", script];
+    bench.grid(&command).exits(0);
     let line = printed_line(&push(&bench, "3").exits(4));
-    assert_eq!(line, r#"persist = ["after", "before"]"#);
+    assert_eq!(line, r#"persist = ["reports/"]"#);
 }
 
 #[test]

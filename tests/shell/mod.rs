@@ -206,7 +206,7 @@ fn record_data_actions(
             server: mesh.endpoint(&service.name),
             former_name: None,
         };
-        for action in [Action::Shut, Action::StopConsumer] {
+        for action in [Action::Shut, Action::StopConsumer, Action::FindUnsaved] {
             let request = Request {
                 call: Call::new(action, &place, &[]),
                 mesh,

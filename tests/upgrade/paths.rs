@@ -47,16 +47,13 @@ fn installed_routes_keep_their_paths_and_wildcards() {
 }
 
 #[test]
-fn only_a_file_from_after_the_recorded_start_is_a_warning() {
-    let script = "for name in prelude basics caches service_directory unsaved_files; do
+fn only_a_file_from_after_the_recorded_start_is_unsaved() {
+    let script = "for name in basics caches command_files service_directory sqlite written_files unsaved_files; do
             . $src/shell_library/$name.sh
         done
-        test -f $root/current/services/worker/state.json && print_unsaved_warning worker";
-    let warning = run_on_records(&unpack(), script);
-    assert!(
-        warning.contains("written in \"orders.json\", and"),
-        "{warning}"
-    );
+        test -f $root/current/services/worker/state.json && svc=worker &&
+            select_running_directory && find_unsaved && print_unsaved";
+    assert_eq!(run_on_records(&unpack(), script), "orders.json\n");
 }
 
 #[test]

@@ -12,6 +12,7 @@ use crate::mesh::{Mesh, Service};
 use crate::state::data::{CopyState, DataRecords, Item, LiveCopy, Place};
 use crate::state::deployed::Deployed;
 use crate::state::edits::{Database, Edit, EditRecord};
+use crate::state::images::marked;
 use crate::state::manifest::ServiceManifest;
 use crate::state::sent::Fleet;
 use crate::store::State;
@@ -50,6 +51,7 @@ pub(crate) fn find(
     state: &State,
     record: &Deployed,
     paths: &DeployedPaths,
+    without_slash: &[(ServiceName, String)],
 ) -> Vec<Suspect> {
     let detector = Detector {
         mesh,
@@ -73,6 +75,13 @@ pub(crate) fn find(
             suspects.extend(detector.added_machines(service, holder));
             suspects.extend(detector.relocated_broker(service));
         }
+        if let Some(holder) = running {
+            suspects.extend(detector.departures(service, holder));
+        }
+        let own = without_slash
+            .iter()
+            .filter(|(name, _)| *name == service.name);
+        suspects.extend(own.map(|(_, path)| detector.missing_slash(service, running, path)));
         // Another service may take the name of an unassigned one.
         if running.is_none() && holder.is_none_or(|name| record.instances(name).next().is_none()) {
             suspects.extend(detector.replacements(service));
@@ -107,6 +116,13 @@ pub(crate) fn is_declared(service: &Service, edit: &Edit) -> bool {
         Edit::Replacement { predecessor, .. } => !service.renamed_from.contains(predecessor),
         Edit::Machine { node } => service.nodes.contains(node),
         Edit::Broker { node } => !service.nodes.contains(node),
+        Edit::Departure { holder, node } => {
+            *holder != service.name || !service.nodes.contains(node)
+        }
+        Edit::MissingSlash { path } => service
+            .persist
+            .iter()
+            .any(|entry| entry.to_string() == *path),
     }
 }
 
@@ -244,6 +260,60 @@ impl Detector<'_> {
             Suspect::new(service, path_edit(service, old), sources)
         };
         dropped.iter().map(suspect).collect()
+    }
+
+    /// The declared machines on which `holder` has its files in a directory, and not in a container.
+    fn directories(&self, service: &Service, holder: &ServiceName) -> Vec<Place> {
+        let places = instances(&self.state.fleet, holder)
+            .filter(|(node, held)| {
+                self.mesh.nodes.contains_key(*node) && marked(holder, held).is_none()
+            })
+            .filter_map(|(node, _)| held_place(self.mesh, service, holder, node, self.state));
+        places
+            .map(|place| Place {
+                server: None,
+                ..place
+            })
+            .collect()
+    }
+
+    fn departures(&self, service: &Service, holder: &ServiceName) -> Vec<Suspect> {
+        let stays = |node: &NodeName| *holder == service.name && service.nodes.contains(node);
+        let mut nodes = instances(&self.state.fleet, holder).map(|(node, _)| node);
+        if service.route.is_some() || nodes.all(stays) {
+            return Vec::new();
+        }
+        let suspect = |place: Place| {
+            let edit = Edit::Departure {
+                holder: holder.clone(),
+                node: place.node.clone(),
+            };
+            Suspect::new(service, edit, vec![(place, Vec::new())])
+        };
+        let places = self.directories(service, holder).into_iter();
+        places
+            .filter(|place| !stays(&place.node))
+            .map(suspect)
+            .collect()
+    }
+
+    fn missing_slash(
+        &self,
+        service: &Service,
+        holder: Option<&ServiceName>,
+        path: &str,
+    ) -> Suspect {
+        let places = holder
+            .into_iter()
+            .flat_map(|holder| self.directories(service, holder));
+        let edit = Edit::MissingSlash {
+            path: path.to_owned(),
+        };
+        Suspect::new(
+            service,
+            edit,
+            places.map(|place| (place, Vec::new())).collect(),
+        )
     }
 
     /// The databases that `holder` is bound to, or only those that it writes to.

@@ -50,13 +50,27 @@ pub(crate) fn wait(
         Edit::Broker { node } => format!(
             "{name} and its consumers stay on the broker on {node}, because the new one would lack its messages ({evidence}); stop the publishers, let the consumers drain the queues, and push again"
         ),
+        Edit::Departure { holder, node } => {
+            format!("{holder} stays on {node} as it is deployed, because {evidence}")
+        }
+        Edit::MissingSlash { path } => format!(
+            "the change of {name} waits, because `persist` takes \"{path}\" as a file, so nothing could be stored below it ({evidence}); for the directory, write \"{path}/\""
+        ),
         // The succession has the message for the operator.
         Edit::Replacement { .. } => evidence.to_owned(),
     }
 }
 
-/// For a plan, which cannot inspect the data.
-pub(crate) fn condition(suspect: &Suspect) -> String {
+/// The evidence for a departure.
+pub(crate) fn unsaved(names: &str, remedies: Option<&str>) -> String {
+    let remedies = remedies.unwrap_or(
+        "its new `persist` must arrive there first, so repeat the command after this push",
+    );
+    format!("it would leave behind the files that it has written, such as {names}; {remedies}")
+}
+
+/// For a plan, which cannot inspect the data. Most departures lose nothing, and so get no warning.
+pub(crate) fn condition(suspect: &Suspect) -> Option<String> {
     let name = &suspect.service;
     let condition = match &suspect.edit {
         Edit::Path { path, .. } => format!("files in {path} would leave `persist`"),
@@ -64,8 +78,14 @@ pub(crate) fn condition(suspect: &Suspect) -> String {
         Edit::Replacement { predecessor, .. } => format!("the removed {predecessor} has data"),
         Edit::Machine { node } => format!("{node} lacks some of its persistent files"),
         Edit::Broker { node } => format!("its queues on {node} have messages"),
+        Edit::MissingSlash { path } => {
+            format!("its machines lack {path}, which `persist` takes as a file")
+        }
+        Edit::Departure { .. } => return None,
     };
-    format!("the change of {name} will wait if {condition}; a push inspects that")
+    Some(format!(
+        "the change of {name} will wait if {condition}; a push inspects that"
+    ))
 }
 
 /// The declared paths together with the deployed ones.

@@ -13,4 +13,4 @@ mod withholding;
 pub(crate) use self::deployed_values::with_deployed_values;
 pub(crate) use self::detection::{Suspect, find, is_declared};
 pub(crate) use self::paths::{DeployedPaths, is_within, merged};
-pub(crate) use self::withholding::{add_dropped_paths, withhold_placement};
+pub(crate) use self::withholding::{add_awaited_paths, add_dropped_paths, withhold_placement};

@@ -32,6 +32,24 @@ pub(crate) fn add_dropped_paths<'a>(
     }
 }
 
+/// Gives the deployed service `name` the `persist` entries that end the wait of its departure.
+pub(crate) fn add_awaited_paths(
+    mesh: &mut Mesh,
+    declared: &Mesh,
+    name: &ServiceName,
+    records: &[EditRecord],
+) {
+    for record in records.iter().filter(|record| record.waits()) {
+        if let Edit::Departure { holder, .. } = &record.edit
+            && holder == name
+            && let Some(wanted) = declared.services.get(&record.service)
+            && let Some(service) = mesh.services.get_mut(name)
+        {
+            service.persist = merged(service.persist.iter().chain(&wanted.persist));
+        }
+    }
+}
+
 /// The consumers of a broker on a loopback address cannot leave its machine either.
 fn keep_broker(mesh: &mut Mesh, fleet: &Fleet, name: &ServiceName, node: &NodeName) {
     let held = fleet.get(node).and_then(|machine| machine.holds(name));

@@ -4,6 +4,7 @@
 #
 #   check       fails if a container has an SQLite database that a restart would delete, or files that find no room
 #   review      fails for such a database, and warns of the other written directories and of unwritable volumes
+#   review-backup  also reports the files that a backup omits as a problem
 #   check-room  fails if the databases could not be set aside
 #   set-aside   stops each container that has written files, and saves those
 #   end-overlap does the same for the temporary instance of the web process
@@ -82,6 +83,22 @@ report_databases() {
 	exit 3
 }
 review() { collect_databases && collect_directories && collect_unwritable_volumes && warn_of_hidden_volumes; }
+# Prints the written files that count for a backup. Entry points render their settings into /etc.
+print_omitted_files() {
+	local path
+	for path in $(print_plain_files); do
+		case $path in etc/*) continue ;; esac
+		! is_disposable "$path" && ! is_journal "$files/$path" || continue
+		! { has_line "$added" "/$path" || is_data_file "$path"; } || say "$path"
+	done
+}
+review_backup() {
+	local omitted
+	review
+	omitted=$(with_lines print_omitted_files | sed 's,^,/,' | print_first 2)
+	[ -z "$omitted" ] ||
+		say "grid-problem: the backup omits the files that $service has written outside its volumes, such as $omitted"
+}
 
 # --- setting aside
 
@@ -256,6 +273,7 @@ caches=$caches$nl$container_caches
 case $action in
 check) for_each_container check ;;
 review) for_each_container review ;;
+review-backup) for_each_container review_backup ;;
 check-room) for_each_container require_room_for_databases ;;
 set-aside) for_each_container set_aside; remember_directories ;;
 end-overlap) prefix=grid-overlap && for_each_container end_overlap ;;
@@ -267,5 +285,5 @@ end-copy) end_copy ;;
 end-mounts) end_redirection ;;
 new-volumes) read_mounts "$next" && for_each clear_mount_point "$(list_remaining_mounts)" ;;
 esac
-[ "$action" != review ] || { warn_of_directories; warn_of_unwritable_volumes; warn_of_stranded_files; }
+case $action in review*) warn_of_directories; warn_of_unwritable_volumes; warn_of_stranded_files ;; esac
 report_databases

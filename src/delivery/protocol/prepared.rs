@@ -285,6 +285,10 @@ pub(in crate::delivery) fn query(
                 digest: Some(release.digest()),
                 sums: Some(Digest::of(&plan.sums)),
                 batches: Batches::of(release, None),
+                send: SendFields {
+                    templates: release.templates.iter().cloned().collect(),
+                    ..SendFields::default()
+                },
                 ..exchange.request("peek", sender)
             }
         }

@@ -176,7 +176,11 @@ clean_up() {
 	each_new_service end_mount_copies
 	each_new_service clear_new_volumes
 	each_new_service report_dropped_paths
+	each_new_service carry_late_files
 	each_new_service report_stray_data
+	each_new_service set_aside_new_caches
+	each_new_service forget_kept_files
+	keep_files_of_removed_services
 	[ ! -d "$releases/$current/view" ] || discard "$releases/$current/view"
 	each_new_service set_aside_replaced_files
 	[ ! -d "$releases/$current/initial" ] || discard "$releases/$current/initial"

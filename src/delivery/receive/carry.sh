@@ -1,11 +1,12 @@
-# Carries the unsaved files of a service into a new directory with the same code, as after the rotation of a secret that
-# its build has copied.
+# Carries the unsaved files of a service into its next directory, if the change must not or can no longer wait.
 #
 # The old process writes until it stops, so neither a copy nor a hard link would be safe. The files are adopted where
 # they are, as if `persist` had them (persist.sh), and the new directory links to their entries.
 
 # A store that takes a machine over cannot tell a new version, and must not be refused.
-is_rebuild() { [ "$request_take_over" = 1 ] || [ "$request_base" != "$old" ] || has "$request_same_code" "$svc"; }
+must_carry() {
+	[ "$request_take_over" = 1 ] || [ "$request_base" != "$old" ] || has "$request_same_code $request_rolled_back" "$svc"
+}
 select_stored() {
 	stored=$path
 	case $path in *[%/]*) stored=$(say "$path" | sed 's,%,%25,g; s,/,%2F,g') ;; esac
@@ -34,46 +35,134 @@ is_common_placeholder() {
 is_vacant() {
 	local top="$target"
 	case $new_directories in *"${tab}services/$svc/$path$nl"* | *"${tab}services/$svc/$path/"*) return 1 ;; esac
-	is_directory "$target/$path" && each_child is_common_placeholder "$path/"
+	! is_live "$target" && is_directory "$target/$path" && each_child is_common_placeholder "$path/"
 }
 link_carried_path() {
 	! is_vacant || (enter "$target" "$path" && rm -rf -- "./$name") || return 1
 	[ "$target/$path" -ef "$stored" ] || symlink_into "$target" "$path" "$stored"
 }
-# Sets $path to the top directory of the file $1 that $target lacks or has vacant, and that has no $outdated file, or
+# Sets $path to the top directory of the file $1 that $target lacks or has vacant, and that has nothing $unshared, or
 # else to the file. An entry for each upload would make every later send slow.
 select_carried_path() {
 	local rest="$1"
 	path=""
 	while [ "${rest#*/}" != "$rest" ]; do
 		path=${path:+$path/}${rest%%/*} rest=${rest#*/}
-		{ exists "$target/$path" && ! is_vacant; } || is_above "$outdated" "./$path" || return 0
+		{ exists "$target/$path" && ! is_vacant; } || is_above "$unshared" "$path" || return 0
 	done
 	path=${1%/}
 }
 carry_file() {
 	local path stored
+	! is_within "$carried" "${1%/}" || return 0
 	select_carried_path "$1"
 	# The target may have this directory, for the sake of a name that a line cannot hold.
-	! is_directory "$target/$path" || { is_vacant && ! is_above "$outdated" "./$path"; } || return 0
+	! is_directory "$target/$path" || { is_vacant && ! is_above "$unshared" "$path"; } || return 0
+	# A process that runs already may have its own file open.
+	! is_live "$target" || ! exists "$target/$path" || return 0
 	heartbeat unpack
 	select_stored
 	adopt "$directory" && link_carried_path && carried=$carried$path$nl
 }
-# A failure leaves the file to be set aside, since nothing may stop a rotation.
-carry_files() {
-	local databases files strays target path stored file outdated carried=""
-	is_rebuild && locate_directory "$releases/$new" && target=$directory && select_replaced_directory || return 0
-	find_unsaved
-	[ "$databases$files$strays" ] && open_data_directory || return 0
-	for path in $strays; do
-		path=${path%/}
-		select_stored
+# Carries the path $1, which has an entry already. If $target delivers files there, the others join them one by one.
+carry_entry() {
+	local path="${1%/}" stored file directory="$directory" unshared=""
+	select_stored
+	if [ "$target/$path" -ef "$stored" ] || ! is_directory "$target/$path" || is_vacant; then
 		link_carried_path && carried=$carried$path$nl
-	done
-	outdated=$(cat "$scratch/outdated.$svc")
-	for file in $databases $files; do
-		is_within "$carried" "${file%/}" || { has_line "$outdated" "./$file" && ! has_line "$databases" "$file"; } || carry_file "$file" || :
-	done
-	[ -z "$carried" ] || note "the new directory of $svc links to the files that it has written: $(name_files 3 $carried)" || :
+		return
+	fi
+	directory=$(readlink "$stored") && directory=$root/${directory#../../} && directory=${directory%"/$path"} &&
+		is_adopted_in "$directory" || return 1
+	for file in $(print_tree "$stored"); do exists "$target/$path${file#.}" || carry_file "$path${file#.}"; done
 }
+# Carries $databases and $files from the selected directory. Code, caches and copies of old secrets stay behind.
+carry_unsaved() {
+	local file outdated unshared
+	[ "$databases$files" ] || return 0
+	outdated=$(cut -b3- "$scratch/outdated.$svc")
+	unshared=$outdated$nl$(print_deployed_paths "$releases/$old"; print_cache_directories)
+	for file in $databases $files; do
+		{ has_line "$outdated" "$file" && ! has_line "$databases" "$file"; } || carry_file "$file" || :
+	done
+}
+report_carried() {
+	[ -z "$carried" ] ||
+		note "the new directory of $svc links to the files that it has written: $(name_files 3 $carried)" || :
+}
+# A failure leaves the file to be set aside, since nothing may stop a rotation or a rollback.
+carry_files() {
+	local databases files strays target stray carried=""
+	locate_directory "$releases/$new" && target=$directory || return 0
+	if has "$changes" new; then
+		carry_kept_files
+	elif must_carry && select_replaced_directory; then
+		announce verify - 300
+		find_unsaved
+		[ "$databases$files$strays" ] && open_data_directory || return 0
+		for stray in $strays; do carry_entry "$stray" || :; done
+		carry_unsaved
+	fi
+	report_carried
+}
+# The old version has taken requests until it stopped.
+carry_late_files() {
+	local databases files strays target carried=""
+	! has "$request_accepted" "$svc" && locate_directory "$releases/$new" && target=$directory &&
+		locate_directory "$releases/$old" && [ "$directory" != "$target" ] || return 0
+	announce tidy - 300
+	find_unsaved
+	[ -z "$databases$files" ] || ! open_data_directory || carry_unsaved
+	report_carried
+}
+
+# --- a service that leaves, and may return
+
+# Keeps the unsaved files of the selected directory, and lists their paths for the return.
+keep_unsaved() {
+	local file entry path stored deployed fixed adopted="" kept=""
+	deployed=$(print_deployed_paths "$releases/$old")
+	fixed=$(print_fixed_paths "$releases/$old")
+	# This records every file as deployed, and skips the adopted ones.
+	set_aside_written "$releases/$old/sums"
+	for file in $databases $files; do
+		! is_within "$adopted" "${file%/}" || continue
+		select_own_directory "$file" || entry=$file
+		path=${entry%/}
+		heartbeat tidy
+		select_stored
+		[ -z "$path" ] || [ "$path" = . ] || ! adopt "$directory" || adopted=$adopted$path$nl kept=$kept$entry$nl
+	done
+	say "$kept$strays" >"$root/data/.carried.$svc"
+}
+keep_files_of_removed_services() {
+	local line databases files strays
+	for line in $old_services; do
+		parse_service "$line"
+		! has_service "$new_services" "$svc" && locate_directory "$releases/$old" || continue
+		announce tidy - 300
+		# The new release has no `persist` of this service.
+		(
+			new=$old
+			find_unsaved
+			[ "$databases$files$strays" ] && mkdir -p "$root/data/$svc" && keep_unsaved &&
+				note "the files that $svc has written stay in $root/data/$svc, for its return"
+		) || :
+	done
+}
+carry_kept_files() {
+	local kept caches persistent unshared=""
+	[ -f "$root/data/.carried.$svc" ] && ! has "$request_accepted" "$svc" && open_data_directory || return 0
+	read_caches "$releases/$new"
+	persistent=$(each_persistent "$releases/$new" print_persistent)
+	# shellcheck disable=SC2013 # IFS is a newline
+	for kept in $(cat "$root/data/.carried.$svc"); do
+		is_within "$persistent" "${kept%/}" || is_above "$persistent" "${kept%/}" || is_within_cache "$kept" ||
+			! has_entry "${kept%/}" || carry_entry "$kept" || :
+	done
+}
+has_entry() {
+	local path="$1" stored
+	select_stored && [ -e "$stored" ]
+}
+forget_kept_files() { [ ! -f "$root/data/.carried.$svc" ] || rm -f "$root/data/.carried.$svc"; }

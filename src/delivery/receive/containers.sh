@@ -1,12 +1,10 @@
-# A container loses its files when it stops, so every restart counts as a new directory does in sqlite.sh.
+# A container loses its files when it stops, so every restart counts as a new directory does in unsaved_files.sh.
 # container_data/actions.sh describes the actions.
 #
 # The script runs before a service with `image` is applied or removed. Health tests and transfers run it too. Before
 # `test`, the same script copies the mounts that become persistent, and edits the running version's launcher to use the
 # new volumes. After a failed send the edit stays, and shows as drift until the next successful one.
 
-# Whether $svc has an image in release $1 or $2.
-has_image() { [ -f "$releases/$1/services/$svc/.container" ] || [ -f "$releases/$2/services/$svc/.container" ]; }
 # run_on_containers ACTION TIMEOUT FROM TO, where FROM and TO are releases.
 run_on_containers() {
 	local output status=0 line cause="" code=""

@@ -4,7 +4,7 @@
 #   state       "new" until it is first activated; "previous" once replaced; "twin" if an earlier grid left it in use
 #   time, files the time and the names that tell later writes from the deployed state (written_files.sh)
 #   started     the end of the first `apply`, if requests could reach the service earlier; "held" unless from its start
-#   commands    the files that `grid exec`, `load`, `check` or a later `apply` has written (command_files.sh)
+#   commands    the files that `load`, `check` or a later `apply` has written (command_files.sh)
 #   output      the files of the first start, if any
 #   watched     with `output`: the end of the last start by the receiver
 #   sums        its checksums, while they are in no release

@@ -27,6 +27,7 @@
 #     .pruned             no longer a release, only the home of service directories
 #   releases/.old-ID/     directories that are being deleted
 #   data/NAME/            persistent paths
+#   data/.carried.NAME    the paths outside `persist` that a removed service gets back on its return
 #   data/.incoming.NAME/  during a restore or move: the new copy, or links to it on a volume
 #   data/.scratch.NAME.*/ during a backup: snapshots of SQLite databases, and the copy that is verified
 #   data/.discarded.NAME  a forced restore deleted the old files, and has not finished

@@ -6,33 +6,6 @@
 # A file or directory that the application renames over its link is newer than the entry, and is adopted too. A
 # directory that a command of the push leaves there, as "rm -r DIR; mkdir DIR" does, is not: the link is restored.
 
-# Calls function $2 for each persistent path of $svc in release directory $1, with $kind, $path, $stored and
-# $data_owner.
-each_persistent() {
-	local kind entry path stored data_owner
-	[ -f "$1/commands/$svc/persist" ] || return 0
-	{
-		IFS=$tab read -r _ data_owner
-		while IFS=$tab read -r kind entry path; do
-			stored=$root/data/$svc/$entry
-			"$2" </dev/null || return 1
-		done
-	} <"$1/commands/$svc/persist"
-}
-print_persistent() { say "$path"; }
-is_above() { case $nl$1 in *"$nl$2/"*) ;; *) return 1 ;; esac }
-# Sets $pinned to the adopted paths in the selected directory, with the files that SQLite keeps beside a database.
-find_pinned() {
-	local link target prefix="../..${directory#"$root"}/"
-	pinned=""
-	list_directory "$root/data/$svc"
-	for link in $entries; do
-		[ -L "$link" ] && target=$(readlink "$link") || continue
-		case $target in "$prefix"*) target=${target#"$prefix"} ;; *) continue ;; esac
-		pinned=$pinned$target$nl$target-wal$nl$target-shm$nl$target-journal$nl
-	done
-}
-
 # Whether $path in directory $1 is data, and does not merely lead to $stored.
 holds_data() {
 	[ "$1" ] && exists "$1/$path" || return 1
@@ -408,7 +381,7 @@ report_stray_data() {
 	[ -d "$root/data/$svc" ] && has "$fresh_services" "$svc" && locate_directory "$releases/$old" || return 0
 	for path in $(print_stray_data "$releases/$old" "$releases/$new"); do
 		[ ! "$root/current/services/$svc/$path" -ef "$directory/$path" ] || continue
-		warn "$svc" "the new version lacks the files in $path, which stay in $root/data/$svc;${tab}add it to \`persist\`, which takes them back"
+		note "the new version of $svc lacks the files in $path, which stay in $root/data/$svc"
 	done
 }
 fail_persist() { fail persist "$svc" "failed to link the persistent paths: ${error:-unknown error}" root-io; }

@@ -17,6 +17,7 @@ report_set_aside() {
 	[ -d "$root/set-aside" ] || return 0
 	if [ -s "$root/set-aside/.unreported" ]; then
 		for line in $(head -n 100 "$root/set-aside/.unreported"); do
+			# Up to 0.2.0, warnings waited here too.
 			case $line in
 			"warning "*) line=${line#* } && warn "${line%% *}" "${line#* }" ;;
 			*) note "$line" ;;
@@ -46,8 +47,6 @@ set_aside_file() (
 	done
 	announce_set_aside "the modified file $2" "$(! is_template "$2" || print_template_remedy "$2")"
 )
-# Whether the relative path $1 of $svc is rendered from a template, and so cannot be in `persist`.
-is_template() { has_line "$request_templates" "services/$svc/$1"; }
 print_template_remedy() {
 	read_caches "$releases/$new"
 	is_named_cache "$1" || say "; if $svc itself rewrites $1, add \"/$1\" to \`caches\`"
@@ -77,33 +76,42 @@ print_with_databases() {
 		! is_journal "$directory/$path" || say "${path%-*}"
 	done | LC_ALL=C sort -u
 }
-# Prints the first $1 of the files that follow, and the number of the others.
-name_files() {
-	local limit="$1" separator=""
-	shift
-	while [ $# != 0 ] && [ $((limit -= 1)) -ge 0 ]; do printf %s "$separator$1" && separator=", " && shift; done
-	[ $# = 0 ] || printf " and %s more files" $#
+# Sets aside the files $1 of the selected directory. They are linked, since old workers may still use them. $2 is the
+# directory's sums file, if any.
+set_aside_files() {
+	local path remedy=""
+	for path in $1; do ! is_template "$path" || remedy=$(print_template_remedy "$path"); done
+	open_set_aside "" && (cd "$directory" && link_files "$(print_with_databases "$1")" "$aside") || return 1
+	announce_set_aside "$(name_files 3 $1)" "$remedy"
+	record_origins "$1" "$2"
+	return 0
 }
-# Sets aside the files that were written in the selected directory. They are linked, since old workers may still use
-# them. $1 is the directory's sums file, if any.
+# A new entry of `caches` may be a mistake, so the files that it matches are not deleted the first time.
+set_aside_new_caches() {
+	local caches earlier path written files
+	[ -f "$releases/$new/commands/$svc/caches" ] && read_caches "$releases/$old" || return 0
+	earlier=$caches
+	read_caches "$releases/$new"
+	[ "$caches" != "$earlier" ] && locate_directory "$releases/$old" && [ -f "$record.time" ] || return 0
+	announce tidy - 300
+	written=$(print_written "$(new=$old && print_listing /dev/null)" "$releases/$old/sums")
+	files=$(for path in $written; do ! is_within_cache "$path" || say "$path"; done)
+	[ -z "$files" ] || set_aside_files "$files" "$releases/$old/sums" ||
+		warn "$svc" "failed to set aside its new caches, such as $(name_files 3 $files)" || :
+}
+# Sets aside the files that were written in the selected directory. $1 is its sums file, if any.
 set_aside_written() {
-	local listing path files named remedy="; \`persist\` keeps such paths in place"
+	local listing files
 	announce tidy - 300
 	true >"$record.next"
 	! is_untouched || return 0
 	listing=$(print_listing "$releases/$current/services/$svc")
 	has_line "$listing" "*" || return 0
 	files=$(print_without_recreated "$(print_written "$listing" "$1")") listing=""
-	if [ "$files" ]; then
-		named=$(name_files 3 $files)
-		for path in $files; do ! is_template "$path" || remedy=$(print_template_remedy "$path"); done
-		open_set_aside "" && (cd "$directory" && link_files "$(print_with_databases "$files")" "$aside") || {
-			warn "$svc" "kept $directory, because its files $named could not be set aside"
-			return 1
-		}
-		announce_set_aside "$named" "$remedy"
-		record_origins "$files" "$1"
-	fi
+	[ -z "$files" ] || set_aside_files "$files" "$1" || {
+		warn "$svc" "kept $directory, because its files $(name_files 3 $files) could not be set aside"
+		return 1
+	}
 	# The next pass has no checksums, and must not name a file again.
 	mv -T "$record.next" "$record.time" && record_files
 	return 0

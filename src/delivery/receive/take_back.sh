@@ -7,7 +7,7 @@ origins=$root/set-aside/.written
 
 # Records those of the files $1 that the application itself has created in the selected directory. $2 has the checksums.
 record_origins() {
-	local path own excluded unsaved
+	local path own excluded
 	excluded=$(
 		cut -b2- "$record.files"
 		cut -b$((79 + ${#svc}))- <<-END
@@ -17,19 +17,6 @@ record_origins() {
 	)
 	own=$(print_difference "$1" "$excluded")
 	for path in $own; do is_journal "$directory/$path" || say "././$path"; done >>"$origins/$svc.$run_name"
-	! is_live "$directory" && [ -d "$root/current/services/$svc" ] || return 0
-	unsaved=$(print_lacking_files "$own" | summarize_unsaved)
-	[ -z "$unsaved" ] || say "warning $svc the new version lacks the files in $unsaved, which are in $aside;${tab}add each to \`persist\`, which takes them back, or to \`caches\`" \
-		>>"$root/set-aside/.unreported"
-}
-print_lacking_files() {
-	local file entry persistent output
-	persistent=$(each_persistent "$root/current" print_persistent)
-	output=$(print_command_files)
-	for file in $1; do
-		for entry in $persistent; do case $file/ in "$entry"/*) continue 2 ;; esac done
-		is_recreated "$file" || { has_line "$output" "$file" && is_file "$root/current/services/$svc/$file"; } || say "$file"
-	done
 }
 
 take_back_files() {

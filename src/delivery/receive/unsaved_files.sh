@@ -1,46 +1,8 @@
-# Keeps a service with the files that it has written outside `persist` and `caches`, when it gets a new directory.
+# Refuses a new version that would lack the unsaved files of a service (shell_library/unsaved_files.sh).
 #
-# A new version is refused. A rebuild of the same code carries the files along (carry.sh). A rollback and --accept-data
-# go ahead, and the files are set aside with the old directory.
+# A change that must not wait carries the files along instead (carry.sh). With --accept-data, they are set aside with
+# the old directory.
 
-max_advised_entries=20 max_advised_bytes=600
-
-# Prints those of the written files $1 in the selected directory that only the application can have made.
-print_application_files() {
-	local path undelivered
-	# Without this record, the output of the build looks the same.
-	[ -f "$record.time" ] && ! has_image "$old" "$new" || return 0
-	undelivered=$(print_difference "$(for path in $1; do say "services/$svc/${path#./}"; done)" \
-		"$(cut -b69- "$releases/$old/sums" "$releases/$new/sums")")
-	print_difference "$(for path in $undelivered; do
-		path=${path#services/"$svc"/}
-		# A directory stands for a name that a line cannot hold.
-		[ ! -d "$directory/$path" ] || path=${path%/}/
-		is_incidental "$path" || { [ -f "$directory/$path" ] && is_from_start "$path"; } || say "$path"
-	done)" "$(print_command_files)"
-}
-# The listing omits persistent paths, unless the application has just replaced the link of one.
-print_outside_persist() {
-	local path persistent
-	persistent=$(each_persistent "$releases/$new" print_persistent)
-	for path in $1; do is_within "$persistent" "$path" || is_within "$persistent" "${path%-wal}" || say "$path"; done
-}
-# Sets $databases, $files and $strays, the paths that lead into data/.
-find_unsaved() {
-	local listing written="" path caches
-	databases="" files="" strays=""
-	announce verify - 300
-	read_caches "$releases/$new" "$releases/$old"
-	[ ! -d "$root/data/$svc" ] || has_image "$old" "$new" || for path in $(print_stray_data "$releases/$old" "$releases/$new"); do
-		is_within_cache "$path" || strays=$strays$path$nl
-	done
-	! is_untouched || return 0
-	listing=$(print_listing /dev/null)
-	! has_line "$listing" "*" || written=$(print_outside_persist "$(print_later_files "$listing")")
-	[ -z "$written" ] || databases=$(print_written_databases "$written") files=$(print_application_files "$written")
-}
-
-print_declared_path() { if [ "$kind" = directory ]; then say "$path/"; else say "$path"; fi; }
 # Prints the other edits without which the new entries $1 would be invalid.
 print_conflicts() {
 	local entry line has_file=""
@@ -53,29 +15,16 @@ print_conflicts() {
 	done
 	[ -z "$has_file" ] || [ ! -f "$releases/$new/commands/$svc/overlap" ] || printf %s "turn \`web.overlap\` off, "
 }
-# Prints the edit that keeps the paths $1.
-print_persist_remedy() {
-	local advised all conflicts
-	advised=$(print_entries "$releases/$new" $max_advised_entries "$1")
-	[ "$advised" ] || { say "no entry of \`persist\` can name them" && return; }
-	conflicts=$(print_conflicts "$advised")
-	all=$(print_toml_items "$(each_persistent "$releases/$new" print_declared_path)$nl$advised")
-	printf %s "to keep them, ${conflicts:+${conflicts}and }"
-	if [ ${#all} -le $max_advised_bytes ]; then
-		say "set: persist = [$all]"
-	else
-		say "add to \`persist\`: $(print_toml_items "$(say "$advised" | head -n 3)")"
-	fi
-}
 refuse_directory_loss() {
 	local databases files strays paths subject=files
-	! has "$request_rolled_back $request_accepted" "$svc" && ! is_rebuild && select_replaced_directory || return 0
+	! has "$request_accepted" "$svc" && ! must_carry && select_replaced_directory || return 0
+	announce verify - 300
 	find_unsaved
 	[ "$databases$files$strays" ] || return 0
-	paths=$databases$nl$(print_difference "$files$nl$strays" "$databases")
+	paths=$(print_unsaved)
 	[ -z "$databases" ] || subject="SQLite data"
-	subject="the $subject that $svc has written, such as $(printf %.200s "$(name_files 2 $paths)")"
-	fail persist "$svc" "the new version would lack $subject; $(print_persist_remedy "$paths")" written-files
+	subject="the $subject that $svc has written, such as $(name_unsaved "$paths")"
+	fail persist "$svc" "the new version would lack $subject; $(print_remedies "$paths" print_conflicts)" written-files
 }
 # Selects the running directory of $svc, if this send replaces it.
 select_replaced_directory() {
@@ -86,7 +35,7 @@ refuse_data_loss() { refuse_directory_loss && refuse_container_loss; }
 # The running version may have written its first file during a build.
 refuse_late_data_loss() { { [ -z "$is_slow" ] || refuse_directory_loss; } && refuse_late_container_loss; }
 
-# The output of a command that runs in release $1 stops no version, since the command runs for that version too.
+# The output of a `load` or a new `apply` in release $1 stops no version, since it runs for that version too.
 begin_command() {
 	locate_directory "$releases/$1" || return 0
 	list_directory "$directory"
@@ -102,7 +51,7 @@ end_command() {
 # Calls that follow each other without an `accept_output` count as one.
 expect_output() {
 	local stamps
-	select_stamps "$1" && [ -s "$record.output" ] && [ ! -f "$stamps" ] || return 0
+	select_stamps "$1" && { [ -s "$record.output" ] || [ -s "$record.commands" ]; } && [ ! -f "$stamps" ] || return 0
 	print_application_stamps >"$stamps" || rm -f "$stamps"
 }
 accept_output() {
@@ -128,7 +77,13 @@ select_stamps() {
 
 # A start lasts from `apply` to the end of the check.
 is_first_start() { [ "$1" = "$new" ] && has "$fresh_services" "$svc"; }
-begin_start() { is_first_start "$1" || { expect_output "$1" && begin_command "$1"; }; }
+begin_start() { is_first_start "$1" || { expect_output "$1" && { ! has_new_apply || begin_command "$1"; }; }; }
+# The script `stop` marks a service with `run`, whose `apply` grid generates.
+has_new_apply() {
+	local script="commands/$svc/apply"
+	[ "$old" != "$new" ] && [ ! -f "$releases/$new/commands/$svc/stop" ] &&
+		[ "$(cat "$releases/$old/$script")" != "$(cat "$releases/$new/$script")" ]
+}
 end_start() {
 	local previous=""
 	! is_first_start "$1" || ! locate_directory "$releases/$old" || previous=$record.output

@@ -120,7 +120,7 @@ add_attribute_drift() {
 		has_line "$drift" "$path" || drift=$drift$path$nl
 	done
 }
-# Removes the files that may differ from $drift: persistent paths, live databases, and files that a build rewrote or
+# Removes the files that may differ from $drift: persistent paths, other data, and files that a build rewrote or
 # the service may rewrite. The services are in release directory $1, and their declarations in $2.
 drop_exempt_drift() {
 	local path all="$drift" svc=- exempt=""
@@ -131,20 +131,16 @@ drop_exempt_drift() {
 		services/*/*) svc=${path#services/} && svc=${svc%%/*} && exempt=$(print_exempt "$1" "$2") ;;
 		*) drift=$drift$path$nl && continue ;;
 		esac
-		is_within "$exempt" "${path#services/"$svc"/}" || is_live_database "$1" "$2" "$path" ||
+		is_within "$exempt" "${path#services/"$svc"/}" || is_live_data "$1" "$2" "$path" ||
 			is_rewritable "$1" "$2" "$path" || drift=$drift$path$nl
 	done
 }
 print_exempt() {
 	each_persistent "$2" print_persistent
-	! locate_directory "$1" || [ ! -s "$record.rewritten" ] || cat "$record.rewritten"
-}
-# Whether the list $1 has the relative path $2 or one of its parent directories.
-is_within() {
-	local path="$2"
-	until has_line "$1" "$path"; do
-		case $path in */*) path=${path%/*} ;; *) return 1 ;; esac
-	done
+	locate_directory "$1" || return 0
+	[ ! -s "$record.rewritten" ] || cat "$record.rewritten"
+	# A directory that returns may still be the home of carried data.
+	is_live "$directory" || { find_pinned && say "$pinned"; }
 }
 # Sets $drift to the files of release directory $1 that need a repair. $2 has an intact copy of its metadata.
 find_drift() {
@@ -170,17 +166,6 @@ print_service_batch() {
 }
 print_paths() { printf "%s\n" "$@"; }
 
-# An unreadable file must not keep the later ones from being hashed.
-print_sums() { sha256sum "$@" || :; }
-# Prints those of the files $3, relative to directory $1, that have no matching line in the sums file $2.
-print_modified() {
-	local path files
-	files=$(for path in $3; do ! is_file "$1/$path" || say "./$path"; done)
-	[ -z "$files" ] || {
-		(cd "$1" && in_chunks print_sums "$files")
-		cat "$2" "$2"
-	} | select_lines -u | cut -b69-
-}
 fail_verification() {
 	stat -c %f "$root" >/dev/null || fail start - "this machine lacks: stat with -c" missing-tools
 	fail verify - "$1 ${drift%%"$nl"*} is modified or missing"

@@ -1,72 +1,5 @@
-# Tells the files that an application has written from those of its deployment.
-# There may be very many. Appending to a variable takes quadratic time, so lists are printed instead.
+# Records the files of a deployment, from which shell_library/written_files.sh tells those of the application.
 
-# Prints the regular files below the relative directory $1 of the working directory: "+PATH" if newer than the file
-# $since, otherwise "=PATH". "*" means that an entry is not clearly older. Skips $caches, $pinned, and hard links into
-# the directory $live. A name that a line cannot hold is represented by its directory.
-print_files() {
-	local entry prefix="$1"
-	[ "$since" -nt "./$prefix" ] || say "*"
-	set +f
-	set -- "$prefix".[!.]* "$prefix"..?* "$prefix"*
-	set -f
-	for entry; do
-		[ ! -L "./$entry" ] && ! has_line "$pinned" "$entry" || continue
-		case $entry in *"$nl"*) say "+${prefix:-.}$nl*" && continue ;; esac
-		if [ -d "./$entry" ]; then
-			is_cache "$entry/" || print_files "$entry/"
-		elif [ ! -f "./$entry" ] || [ "./$entry" -ef "$live/$entry" ]; then
-			continue
-		elif [ "$since" -nt "./$entry" ]; then
-			say "=$entry"
-		elif is_cache "$entry"; then
-			continue
-		elif [ ! -f "$since" ] || [ "./$entry" -nt "$since" ]; then
-			say "+$entry$nl*"
-		else
-			say "=$entry$nl*"
-		fi
-	done
-}
-# Prints the files of the selected directory, as print_files does. $1 is the value of $live. Runs in a subshell.
-print_listing() {
-	since=$record.time live=$1
-	read_caches "$releases/$new" "$releases/$old"
-	find_pinned
-	cd "$directory" || exit
-	# Only a directory without a build has hard links into the live one.
-	{ [ "$live" = /dev/null ] || [ -s "$record.built" ]; } && [ -z "$pinned" ] && read_deployed_time && find_files ||
-		print_files ""
-}
-# Sets $time for "-newermt", which then matches the entries that are not clearly older than the record. Fails without
-# GNU find, and for a small directory, which the shell lists faster than a process starts.
-read_deployed_time() {
-	[ "$request_indexed" ] || [ -s "$record.built" ] && time=$(LC_ALL=C find "$record.time" -printf %T@) || return 1
-	# The time has ten decimals, and -newermt needs the nanosecond before it.
-	case $time in [1-9]*.??????????) time=${time%?} && time=$((${time%.*}${time#*.} - 1)) ;; *) return 1 ;; esac
-	time=@${time%?????????}.${time#"${time%?????????}"}
-}
-# Does the work of print_files ten times faster.
-find_files() {
-	local cache_test
-	build_cache_test
-	LC_ALL=C find . -type l -o -name "*$nl*" -printf "+%h$nl*$nl" -prune -o \
-		-type d \( ! -path . $cache_test -prune -o -newermt "$time" -printf "*$nl" \) -o \
-		-type f \( ! -newermt "$time" -printf "=%P$nl" -o $cache_test -o \
-		-newer "$since" -printf "+%P$nl*$nl" -o -printf "=%P$nl*$nl" \)
-}
-# Whether the listing of the selected directory would have no "*". That is the usual case, and needs no listing.
-is_untouched() {
-	local time found caches cache_test
-	read_deployed_time || return 1
-	read_caches "$releases/$new" "$releases/$old"
-	build_cache_test
-	# Most entries are old files, which need no comparison with the caches.
-	found=$(
-		cd "$directory" && LC_ALL=C exec find . -name "*$nl*" -print -quit -o -type f ! -newermt "$time" -o \
-			! -path . $cache_test -prune -o ! -type l -newermt "$time" -print -quit
-	) && [ -z "$found" ]
-}
 # Records the files of the selected directory as deployed. Without room for the names, only the time is known.
 record_files() {
 	umask 077
@@ -75,15 +8,6 @@ record_files() {
 }
 has_new_files() { ! is_untouched && case $nl$(print_listing /dev/null) in *"$nl+"*) ;; *) return 1 ;; esac }
 
-# Prints the files in listing $1 that were written after the deployment.
-print_later_files() {
-	local path
-	if [ -f "$record.files" ]; then
-		{ say "$1" | LC_ALL=C sort -u && cat "$record.files" "$record.files"; } | select_lines -u | cut -b2-
-	else
-		for path in $1; do case $path in +*) say "${path#+}" ;; esac done | LC_ALL=C sort -u
-	fi
-}
 # Like print_later_files, but a delivered file counts only if it differs from the sums file $2.
 print_written() {
 	local written delivered path
@@ -135,19 +59,25 @@ expose_overlap() {
 	expose_service
 }
 end_deployment() {
-	local name others=""
+	local name others="" path uploads
 	has_line "$deploying_services" "$svc" && locate_directory "$releases/$new" || return 0
 	for name in $deploying_services; do [ "$name" = "$svc" ] || others=$others$name$nl; done
 	deploying_services=$others
-	true >"$record.time" && record_files || :
+	uploads=$(is_untouched || for path in $(print_listing /dev/null); do
+		case $path in +*) ! is_from_visitor "${path#+}" || say "=${path#+}" ;; esac
+	done)
+	true >"$record.time" && record_files && { [ -z "$uploads" ] || unrecord_files "$uploads"; } || :
+}
+# Takes the lines $1 out of the record. The directory must no longer pass for untouched.
+unrecord_files() {
+	local kept
+	kept=$(print_difference "$(cat "$record.files")" "$1") && say "$kept" >"$record.files" && touch -c "$directory"
 }
 end_first_apply() {
 	end_deployment
 	! has_line "$exposed_services" "$svc" || ! locate_directory "$releases/$new" || true >"$record.started"
 	! has_line "$exposed_held_services" "$svc" || ! locate_directory "$releases/$new" || say held >"$record.started"
 }
-# Whether the file $1 of the selected directory may be the output of its first start.
-is_from_start() { [ -f "$record.started" ] && ! [ "$directory/$1" -nt "$record.started" ]; }
 # Whether the live version has its own copy of such output.
 is_recreated() { is_from_start "$1" && is_file "$releases/$current/services/$svc/$1"; }
 # Prints the files $1, except for those that were recreated with the same content.

@@ -114,8 +114,7 @@ impl Backup<'_> {
 
 fn may_write_files(mesh: &Mesh, service: &Service, held: &ServiceManifest, place: &Place) -> bool {
     let (name, node) = (&service.name, mesh.nodes.get(&place.node));
-    held.command(name, "apply").is_some()
-        && mesh.route(name).is_none()
+    mesh.route(name).is_none()
         && node.is_some_and(|node| node.hold.is_none() || marked(name, held).is_some())
 }
 

@@ -4,7 +4,8 @@ use camino::Utf8Path;
 
 use crate::mesh::engine_option::Mount;
 use crate::mesh::persist::suggests_uploads;
-use crate::mesh::{FilePath, Loaded, corrections};
+use crate::mesh::persist_directories::{local_paths, undelivered_files};
+use crate::mesh::{Loaded, corrections};
 use crate::ops::text::short_list;
 use crate::types::ServiceName;
 
@@ -58,23 +59,22 @@ pub(super) fn shared_by_overlap(loaded: &Loaded) -> Vec<String> {
     services.map(|(name, service)| format!("with `overlap`, two instances of {name} use {} at once: that suits uploads, but may corrupt a database there", short_list(&service.persist))).collect()
 }
 
-/// Warns about entries that look like directories but declare files. Such an entry is a link to nothing.
+/// Warns about entries that only look like directories, or like the mounts of a container.
 pub(super) fn directories_without_slash(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
     let mut warnings = Vec::new();
     for (name, service) in &loaded.mesh.services {
-        for entry in loaded.mesh.persist(name) {
+        for entry in &service.persist {
             let path = entry.path.as_str();
-            let is_delivered = || {
-                service.files.iter().any(
-                    |file| matches!(&file.path, FilePath::Release(path) if *path == entry.path),
-                )
+            let looks_like_directory = || {
+                matches!(Utf8Path::new(path).extension(), None | Some("d"))
+                    && undelivered_files(service).any(|file| file == entry)
+                    && !local_paths(directory, loaded, name, entry)
+                        .iter()
+                        .any(|path| path.exists())
             };
             let problem = if path.contains(":/") {
                 "as one path, not as SOURCE:TARGET"
-            } else if !entry.is_directory
-                && looks_like_directory(&directory.join(path))
-                && !is_delivered()
-            {
+            } else if looks_like_directory() {
                 "as a file, so nothing can be stored below it"
             } else {
                 continue;
@@ -84,11 +84,4 @@ pub(super) fn directories_without_slash(directory: &Utf8Path, loaded: &Loaded) -
         }
     }
     warnings
-}
-
-fn looks_like_directory(local: &Utf8Path) -> bool {
-    match local.metadata() {
-        Ok(metadata) => metadata.is_dir(),
-        Err(_) => matches!(local.extension(), None | Some("d")),
-    }
 }

@@ -12,6 +12,7 @@ use super::{
 use crate::compose::sources::Sources;
 use crate::compose::with_recorded;
 use crate::delivery::{Dispatch, Gate};
+use crate::mesh::persist_directories::directories_without_slash;
 use crate::ops::accounts::reused;
 use crate::ops::private_sources;
 use crate::ops::store::{Reading, superseded_by};
@@ -96,9 +97,11 @@ impl<'a> DryRun<'a> {
             frontend.notify(Notice::Finding(finding));
         }
         let working_copy = request.working_copy((directory, loaded), git, frontend, state)?;
+        let mut deploy = request.deploy_options(loaded, refusals, working_copy);
+        deploy.data.without_slash = directories_without_slash(directory, loaded);
         Ok(Self {
             options: request.resolve_options(mesh, &state.fleet, frontend.sender(git))?,
-            deploy: request.deploy_options(loaded, refusals, working_copy),
+            deploy,
             has_small_store: real.as_ref().is_some_and(MeshStore::has_small_quota),
             store: DryRunStore::new(state.clone(), real.map(Box::new)),
             reading,

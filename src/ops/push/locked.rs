@@ -14,6 +14,7 @@ use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, r
 use crate::compose::sources::Sources;
 use crate::compose::with_recorded;
 use crate::delivery::StepKind;
+use crate::mesh::persist_directories::directories_without_slash;
 use crate::mesh::{Loaded, Mesh};
 use crate::ops::accounts::reused::{self, ReusedAccount};
 use crate::ops::lint::{push_warnings, servers_left_open};
@@ -149,7 +150,8 @@ pub(crate) fn run_push<F: Frontend>(
             has_small_store,
             ..Hooks::default()
         };
-        let deploy = request.deploy_options(&writing.loaded, refusals, working_copy);
+        let mut deploy = request.deploy_options(&writing.loaded, refusals, working_copy);
+        deploy.data.without_slash = directories_without_slash(&writing.folder, &writing.loaded);
         let result = push_with_hooks(writing.loaded.declared(), &options, deploy, ports, hooks)?;
         if mesh.signals.is_some()
             && let Some(note) = swim_keys::note(mesh, &writing.store.load()?)

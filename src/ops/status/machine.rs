@@ -19,8 +19,6 @@ fn invocation(target: &Target) -> Invocation {
         .include(shell_library::BASICS)
         .include(shell_library::SERVICE_DIRECTORY)
         .include(shell_library::SYSTEM)
-        .include(shell_library::CACHES)
-        .include(shell_library::UNSAVED_FILES)
         .include(include_str!("machine.sh"));
     Invocation::of(&script, TIMEOUT)
 }
@@ -54,7 +52,6 @@ fn parse(line: &str) -> Option<Finding> {
     let (name, text) = rest.split_once(' ')?;
     let found = match keyword {
         "unhealthy" => FindingKind::Machine.parse(Severity::Fault, &sanitize_finding(text)),
-        "unsaved" => FindingKind::Data.parse(Severity::Warning, &sanitize_finding(text)),
         _ => return None,
     };
     Some(found.of(&ServiceName::new(name).ok()?))

@@ -3,7 +3,6 @@
 #
 #   warning TEXT              a condition that may lead to a failure
 #   unhealthy SERVICE TEXT    a service that would not work after its next start
-#   unsaved SERVICE TEXT      files that the service's next version would lack
 set -uf
 IFS=$nl
 PATH=${PATH:-/usr/bin:/bin}:/usr/local/sbin:/usr/sbin:/sbin
@@ -62,13 +61,6 @@ report_builds() {
 		fi
 	done
 }
-report_unsaved_files() {
-	list_directory "$root/current/services"
-	for path in $entries; do
-		text=$(print_unsaved_warning "${path##*/}")
-		[ -z "$text" ] || say "unsaved ${path##*/} $text"
-	done
-}
 report_needrestart() {
 	[ -f /etc/needrestart/needrestart.conf ] && [ ! -f "$needrestart_file" ] || return 0
 	list_directory "$root/current/commands"
@@ -82,6 +74,5 @@ report_needrestart() {
 report_disks
 report_oom_kills
 report_builds
-report_unsaved_files
 report_needrestart
 echo end

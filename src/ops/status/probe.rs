@@ -34,6 +34,8 @@ pub(crate) fn inspect(
     on_result: &mut impl FnMut(&NodeName, Result<ProbeResult, Failure>, ProbeDetails),
 ) {
     let queries = probes.into_iter().filter_map(|(node, sent, inspection)| {
+        // The machine must tell a rewritten template, which is drift, from rewritten data.
+        let sent = sent.map(|sent| Arc::new(Arc::unwrap_or_clone(sent).with_declared_modes(mesh)));
         let query = QueryRequest {
             manner: QueryMode::Look(sent),
             target: Target::new(mesh, mesh.nodes.get(&node)?),

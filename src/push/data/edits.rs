@@ -53,7 +53,14 @@ pub(in crate::push) fn review(
     let paths = state.with_record(|record, state, store| {
         DeployedPaths::load(declared, state, &record.deployed, store)
     })?;
-    let suspects = edits::find(declared, state, &state.record.deployed, &paths);
+    let without_slash = &inputs.deploy.data.without_slash;
+    let suspects = edits::find(
+        declared,
+        state,
+        &state.record.deployed,
+        &paths,
+        without_slash,
+    );
     let mut verdicts = Vec::new();
     let mut review = Review {
         inputs,
@@ -163,6 +170,11 @@ impl Review<'_, '_> {
         }
         let is_dry_run = inputs.remote.data.assumption().is_some();
         let obstacle = match stored {
+            _ if suspect.sources.is_empty()
+                && matches!(suspect.edit, Edit::MissingSlash { .. }) =>
+            {
+                Some("the checkout has a directory there".to_owned())
+            }
             Some(verdict @ Verdict::Waits(_)) if is_dry_run || self.outlasts_loss(suspect)? => {
                 return Ok(verdict);
             }
@@ -171,8 +183,9 @@ impl Review<'_, '_> {
                 Some("only the former is known to have tables".to_owned())
             }
             _ => {
-                let condition = messages::condition(suspect);
-                inputs.note_once(FindingKind::Data.warning(condition).of(name));
+                if let Some(condition) = messages::condition(suspect) {
+                    inputs.note_once(FindingKind::Data.warning(condition).of(name));
+                }
                 None
             }
         };
@@ -187,7 +200,13 @@ impl Review<'_, '_> {
         let name = &suspect.service;
         if !suspect.is_lost {
             let places = suspect.sources.iter().map(|(place, _)| place);
-            if matches!(suspect.edit, Edit::Machine { .. } | Edit::Broker { .. }) {
+            if matches!(
+                suspect.edit,
+                Edit::Machine { .. }
+                    | Edit::Broker { .. }
+                    | Edit::Departure { .. }
+                    | Edit::MissingSlash { .. }
+            ) {
                 return Ok(false);
             }
             for place in places {
@@ -244,7 +263,43 @@ impl Review<'_, '_> {
             }
             Edit::Machine { .. } => self.find_unshared_file(suspect),
             Edit::Broker { .. } => self.find_messages(suspect),
+            Edit::Departure { .. } => self.search_reachable(suspect, |control, place| {
+                let found = control.unsaved_files(place)?;
+                Ok(found.map(|files| messages::unsaved(&files.names, files.remedies.as_deref())))
+            }),
+            Edit::MissingSlash { path } => self.search_reachable(suspect, |control, place| {
+                let evidence = || {
+                    format!(
+                        "the checkout has a directory there, and {} has none",
+                        place.node
+                    )
+                };
+                Ok((!control.has_path(place, path)?).then(evidence))
+            }),
         }
+    }
+
+    /// The first evidence that `search` finds. A machine that is unreachable or on hold is no reason to wait.
+    fn search_reachable(
+        &mut self,
+        suspect: &Suspect,
+        search: impl Fn(&DataControl<'_>, &Place) -> Result<Option<String>, DataError>,
+    ) -> Obstacle {
+        for (place, _) in &suspect.sources {
+            if self.inputs.is_on_hold(&place.node) {
+                continue;
+            }
+            let found = self.ask(&suspect.service, place, |control| {
+                match search(control, place) {
+                    Err(error) if error.is_unreachable() => Ok(None),
+                    result => result,
+                }
+            })?;
+            if let Some(evidence) = found.unwrap_or_else(Some) {
+                return Ok(Some(evidence));
+            }
+        }
+        Ok(None)
     }
 
     /// Runs `work` on the data of `name` at `place`. A failure gives its cause.

@@ -39,6 +39,8 @@ pub(crate) struct DataOptions {
     pub migrated: BTreeSet<ServiceName>,
     /// The services that move with their data.
     pub moves: BTreeSet<ServiceName>,
+    /// The entries of `persist` that name a file, although the checkout has a directory there.
+    pub without_slash: Vec<(ServiceName, String)>,
 }
 
 impl DataOptions {

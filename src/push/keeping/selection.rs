@@ -12,7 +12,7 @@ use super::refusals::{Effect, Refusal};
 use crate::compose::replacements::domains::route_of;
 use crate::compose::rules::leaders::{Inputs, inputs};
 use crate::compose::{Composer, replacements};
-use crate::data::edits::add_dropped_paths;
+use crate::data::edits::{add_awaited_paths, add_dropped_paths};
 use crate::mesh::{Mesh, Service};
 use crate::push::DeployOptions;
 use crate::push::stored_state::StoredState;
@@ -68,6 +68,7 @@ pub(super) fn hold_refused(
         // A new address may be the reason of the refusal.
         let may_return = absent.contains(name) || own.all(|one| one.kind != FindingKind::Access);
         hold(&mut mesh, name, holds_only_version, state);
+        add_awaited_paths(&mut mesh, declared, name, &state.deployments.data.edits);
         let placed = declared.services.get(name).zip(kept.get_mut(name));
         if moves && let Some((service, (declared, kept))) = mesh.services.get_mut(name).zip(placed)
         {

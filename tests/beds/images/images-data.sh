@@ -224,11 +224,11 @@ END
   done
   grid 0 status --probe --exit-code
   says "$line"
-  grid 0 backup --all "$B/backups"
-  says "$line"
-  seen "each push set aside every acknowledged upload, and the probe and the backup warned"
-
   expect 1 add 1
+  grid 4 backup --all "$B/backups"
+  says "$line"
+  seen "each push set aside every acknowledged upload, the probe warned, and the backup failed"
+
   at box mount -t tmpfs -o size=64k tmpfs $aside
   edit_mesh s/v3/v4/
   grid 4 push --all
@@ -245,7 +245,7 @@ END
   silent "a crash or reboot"
   expect "$(xargs <"$B/uploads")" in_app 'ls /uploads'
   in_app 'echo note >/app/note' >/dev/null
-  grid 0 backup app "$B/uploads.age" --stop
+  grid 4 backup app "$B/uploads.age" --stop
   says 'add "/app/note" to `caches`'
   expect note at box sh -c "cat $aside/app/*/web/app/note"
   seen "lack of room stopped a new version but no rollback, and the printed line brought the uploads back"

@@ -68,14 +68,10 @@ fn unsaved_files_that_would_stop_a_deploy_exit_4_and_leave_the_backup_complete()
     let back_up = || bench.grid(&["backup", "--all", "safe", "--keep", "1"]);
     let write =
         |path: &str, content: &str| bench.file(&format!("m/current/services/app/{path}"), content);
-    bench
-        .grid(&["exec", "m", "--service", "app", "--", "touch", "report"])
-        .exits(0);
-    write(".state/session", "incidental");
     write("tmp/part", "incidental");
     back_up().exits(0);
     write(".state/db", &format!("{:\0<512}", "SQLite format 3"));
-    back_up().exits(4).prints("has written in \".state/\"");
+    back_up().exits(4).prints("such as .state/db");
     write("uploads/photo", "data");
     let output = back_up()
         .exits(4)

@@ -25,6 +25,8 @@ pub struct Wait {
     pub is_rollback: bool,
     /// Whether CI plays only a third of the emergencies, because similar waits have the others.
     pub is_sampled: bool,
+    /// Whether the wait is for files that no backup has, and so ends with their machine.
+    pub has_unsaved_files: bool,
 }
 
 impl Default for Wait {
@@ -38,6 +40,7 @@ impl Default for Wait {
             machine_on_hold: None,
             is_rollback: false,
             is_sampled: false,
+            has_unsaved_files: false,
         }
     }
 }
@@ -112,7 +115,9 @@ pub fn play(team: &Team, first_checkout: &'static str, wait: &Wait) {
     table.edit_neighbours();
     team.save();
     let mut failures = Vec::new();
-    for sequence in sequences(first_checkout, wait.is_sampled) {
+    for mut sequence in sequences(first_checkout, wait.is_sampled) {
+        let is_loss = |cell: &Cell| matches!(cell.0, Emergency::LostMachine | Emergency::LostStore);
+        sequence.retain(|cell| !(wait.has_unsaved_files && is_loss(cell)));
         failures.extend(table.play_sequence(&sequence));
         team.return_to_saved();
     }

@@ -88,6 +88,50 @@ fn a_service_that_waits_for_its_files_on_another_machine() {
 }
 
 #[test]
+fn a_service_that_would_leave_its_written_files_behind() {
+    require!("git");
+    const ADVICE: &str = r#"persist = ["uploads/", "files/"]"#;
+    let team = Team::new();
+    team.add_machine("c");
+    let wait = Wait {
+        begin: |team| {
+            team.bench
+                .file("machines/a/current/services/app/files/a", "");
+            team.edit("nodes = [\"a\"]", "nodes = ['c']");
+        },
+        advice: Some(ADVICE),
+        remedy: |team| {
+            team.edit(r#"persist = ["uploads/"]"#, ADVICE);
+            team.push().exits(4);
+            team.grid(FULL, "move --yes")
+        },
+        has_arrived: |team| team.has("c", "app"),
+        has_unsaved_files: true,
+        ..Wait::default()
+    };
+    play(&team, FULL, &wait);
+}
+
+#[test]
+fn a_persistent_directory_without_its_slash() {
+    require!("git");
+    let wait = Wait {
+        begin: |team| {
+            fs::create_dir(team.bench.path("full/media")).unwrap();
+            team.edit(r#"["uploads/"]"#, r#"["uploads/", "media"]"#);
+        },
+        advice: Some(r#"write "media/""#),
+        remedy: |team| {
+            team.edit(r#""media""#, r#""media/""#);
+            team.push()
+        },
+        is_sampled: true,
+        ..Wait::default()
+    };
+    play(&Team::new(), FULL, &wait);
+}
+
+#[test]
 fn a_second_machine_that_would_split_the_uploads() {
     require!("git", "root");
     let team = with_web();

@@ -62,11 +62,11 @@ fn modified_file_is_set_aside_by_a_deploy_a_repair_and_a_removal() {
     for (from, to) in [("v1", "v2"), ("v1", "v1"), ("node = 'atlas'", "")] {
         let bench = mesh(APP);
         bench.grid(&["push", "atlas"]).exits(0);
-        bench.file(&format!("{DIRECTORY}/db.sqlite3"), "a row");
+        bench.file(&format!("{DIRECTORY}/code"), "an edit");
         let output = deploy(&bench, from, to);
         assert!(output.contains("set aside"), "{output}");
-        assert!(output.contains("db.sqlite3"), "{output}");
-        assert_eq!(set_aside(&bench, "a row").len(), 1, "{to}");
+        assert!(output.contains("code of app"), "{output}");
+        assert_eq!(set_aside(&bench, "an edit").len(), 1, "{to}");
     }
 }
 

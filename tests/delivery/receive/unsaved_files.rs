@@ -1,4 +1,4 @@
-//! The warnings of files outside `persist`, and their return.
+//! The files outside `persist` that were set aside, and their return.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -44,46 +44,7 @@ fn persist(bench: &Bench, entries: &str) -> Seen {
 }
 
 #[test]
-fn probe_backup_and_push_warn_of_uploads_but_not_of_logs() {
-    let bench = deployed();
-    let outputs = |version, backup_exit| {
-        let probe = bench.grid(&["status", "--probe", "--exit-code"]);
-        let backup = bench.grid(&["backup", "--all", "backups"]);
-        [
-            probe.exits(0),
-            backup.exits(backup_exit),
-            release(&bench, version),
-        ]
-        .map(|seen| seen.all())
-    };
-    for path in [
-        "log/production.log",
-        "error.log.1",
-        "lib/__pycache__/a.pyc",
-        "thumbnails/a",
-        "kept/a",
-    ] {
-        write(&bench, path, "harmless");
-    }
-    for output in outputs("2", 0) {
-        assert!(!output.contains("warning"), "{output}");
-    }
-    write(&bench, "files/2026/12/a.pdf", "upload");
-    write(&bench, "public/avatars/a.png", "upload");
-    for output in outputs("3", 4) {
-        let warning = output
-            .lines()
-            .find(|line| line.contains("warning") || line.contains("backup omits"))
-            .unwrap_or_default();
-        assert!(
-            warning.contains("\"files/\"") && warning.contains("\"public/avatars/\""),
-            "{output}"
-        );
-    }
-}
-
-#[test]
-fn files_behind_the_link_of_an_undone_entry_get_the_warnings() {
+fn files_behind_the_link_of_an_undone_entry_are_unsaved() {
     let bench = deployed();
     let declaration = bench.read("mesh.toml");
     bench.edit("persist = [", "persist = ['public/media/', ");
@@ -91,10 +52,10 @@ fn files_behind_the_link_of_an_undone_entry_get_the_warnings() {
     bench.grid(&["push", "m"]).exits(4);
     bench.file("mesh.toml", &declaration);
     bench.grid(&["push", "m"]).exits(0);
-    let probe = || bench.grid(&["status", "--probe"]);
-    assert!(!probe().all().contains("public/media/"));
+    let back_up = || bench.grid(&["backup", "--all", "backups"]);
+    back_up().exits(0);
     write(&bench, "public/media/a", "upload");
-    probe().prints("\"public/media/\"");
+    back_up().exits(4).prints("\"public/media/\"");
     release(&bench, "2").prints("lacks the files in public/media/");
     persist(&bench, "'public/media/'");
     assert_eq!(read(&bench, "public/media/a").as_deref(), Some("upload"));
@@ -155,8 +116,6 @@ fn databases_delivered_files_and_replaced_data_never_return() {
     );
     write(&bench, "files/index.db-wal", "rows");
     write(&bench, "files/upload", "upload");
-    bench.grid(&["rollback", "app", "--yes"]).exits(0);
-    bench.grid(&["rollback", "app", "--end"]).exits(0);
     fs::remove_file(bench.path("app/files/secret")).unwrap();
     release(&bench, "4");
     assert!(
@@ -340,13 +299,11 @@ fn recreated_start_up_files_are_set_aside_without_a_warning(shell: Shell) {
     let notes = bed.applied(&[version("2")]).notes.concat();
     assert!(notes.contains("set aside cache/index"), "{notes}");
     let output = format!("{:?}", bed.progress).replace('\\', "");
-    assert!(
-        output.contains(r#"lacks the files in "only-1", "orders.json", which"#),
-        "{output}"
-    );
+    assert!(!output.contains("warning"), "{output}");
     let mut runs = fs::read_dir(bed.current().with_file_name("set-aside/app")).unwrap();
     let run = runs.next().unwrap().unwrap().path();
     for path in ["state.json", "worker.log", "cache/index"] {
         assert_eq!(fs::read_to_string(run.join(path)).unwrap(), "1");
     }
+    assert_eq!(fs::read(run.join("orders.json")).unwrap(), b"order");
 }

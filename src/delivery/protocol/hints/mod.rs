@@ -54,8 +54,7 @@ pub(super) fn failure_hint(
             table_of(service)
         )),
         Some(service) if codes.contains(&ErrorCode::WrittenFiles) => Some(format!(
-            "put that `persist` line in {}; list files that {service} can recreate in `caches`, which deletes them; \
-             or push with `--accept-data {service}`, which sets them aside once",
+            "put one of those lines in {}, or push with `--accept-data {service}`, which sets the files aside once",
             table_of(service)
         )),
         Some(service) if step.runs_what_is_declared() => {
