@@ -151,7 +151,7 @@ impl Context {
     }
 
     pub(super) fn select_environment(&mut self, environment: Option<EnvironmentName>) {
-        self.ui.environment.clone_from(&environment);
+        self.ui.mesh_options.environment.clone_from(&environment);
         self.environment = environment;
     }
 
@@ -168,6 +168,7 @@ impl Context {
     /// Switches to the mesh in `folder`, with its default store and the given identity.
     pub(super) fn enter(&mut self, folder: &Utf8Path, identity: &Utf8Path) {
         self.mesh_dir = Some(folder.to_owned());
+        self.ui.mesh_options.directory = None;
         self.select_environment(None);
         self.store_dir = None;
         self.store = location::StoreAccess::default();

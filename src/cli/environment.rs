@@ -26,27 +26,22 @@ pub(super) fn selected(
         .transpose()
 }
 
-/// The environment of an incomplete command line.
-pub(super) fn in_words(words: &[String]) -> Option<EnvironmentName> {
-    let typed = words.windows(2).find_map(|pair| match pair {
-        [option, value] if option == "--env" => Some(value.as_str()),
-        [option, _] => option.strip_prefix("--env="),
-        _ => None,
-    });
-    let exported = std::env::var(VARIABLE).ok();
-    typed.or(exported.as_deref())?.parse().ok()
+/// The value of a global option in a command line that clap cannot parse.
+pub(super) fn typed_option<'a>(words: &'a [String], option: &str) -> Option<&'a str> {
+    let mut words = words.iter().take_while(|word| *word != "--");
+    while let Some(word) = words.next() {
+        match word.split_once('=') {
+            Some((name, value)) if name == option => return Some(value),
+            None if word == option => return words.next().map(String::as_str),
+            _ => {}
+        }
+    }
+    None
 }
 
-/// Adds `--env` to the commands that `text` suggests, so that a copied command acts on the same environment.
-pub(super) fn qualify_commands(text: &str, environment: &EnvironmentName) -> String {
-    let parts = text
-        .split('`')
-        .enumerate()
-        .map(|(index, part)| match part.strip_prefix("grid ") {
-            Some(arguments) if index > 0 && !arguments.contains("--env") => {
-                format!("grid --env {environment} {arguments}")
-            }
-            _ => part.to_owned(),
-        });
-    parts.collect::<Vec<_>>().join("`")
+/// The environment of an incomplete command line.
+pub(super) fn in_words(words: &[String]) -> Option<EnvironmentName> {
+    let exported = std::env::var(VARIABLE).ok();
+    let name = typed_option(words, "--env").or(exported.as_deref());
+    name?.parse().ok()
 }

@@ -122,6 +122,16 @@ pub(super) fn is_temporary(path: &Path) -> bool {
     path.starts_with(std::env::temp_dir()) || path.iter().any(is_trial)
 }
 
+/// Whether a suggested command needs `--mesh` to reach the mesh `named`. `$GRID_MESH` may have been set for one command
+/// only, which matters if the current directory has another mesh.
+pub(super) fn needs_option(named: &Utf8Path, is_typed: bool) -> bool {
+    if is_typed {
+        named.is_dir()
+    } else {
+        !named.as_str().is_empty() && override_warning(named).is_some()
+    }
+}
+
 /// The warning for when `$GRID_MESH` overrides a different mesh in the current directory.
 pub(super) fn override_warning(named: &Utf8Path) -> Option<String> {
     if !is_mesh_from_env(named) {

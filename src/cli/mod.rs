@@ -24,6 +24,7 @@ pub(crate) mod who;
 use std::ffi::OsString;
 
 use camino::Utf8PathBuf;
+use clap::parser::ValueSource;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser};
 
 use crate::ops::text::quoted;
@@ -31,6 +32,7 @@ use commands::Command;
 use context::Context;
 use exit::{CommandError, Exit};
 use hints::usage;
+use output::advice::MeshOptions;
 use output::redact;
 pub(crate) use output::ui;
 use ui::{Color, Ui};
@@ -109,6 +111,7 @@ pub fn run(mut arguments: Vec<OsString>) -> Exit {
         Ok(parsed) => parsed,
         Err(error) => {
             let mut ui = Ui::new(Color::Auto);
+            ui.mesh_options = unparsed_options(&arguments);
             return match usage::format_error(error, &arguments) {
                 Ok(error) => {
                     ui.usage(&error.text);
@@ -127,6 +130,10 @@ pub fn run(mut arguments: Vec<OsString>) -> Exit {
         }
     };
     let mut context = Context::new(&cli.global, command_line);
+    let is_typed = matches.value_source("mesh") == Some(ValueSource::CommandLine);
+    let named = cli.global.mesh.clone();
+    context.ui.mesh_options.directory =
+        named.filter(|named| mesh_dir::needs_option(named, is_typed));
     let result = environment::selected(&cli.global, &matches).and_then(|environment| {
         context.select_environment(environment);
         commands::run(&mut context, cli.command)
@@ -138,6 +145,17 @@ pub fn run(mut arguments: Vec<OsString>) -> Exit {
             context.ui.error(&error);
             error.exit
         }
+    }
+}
+
+/// The options of a command line that has a usage error.
+fn unparsed_options(arguments: &[OsString]) -> MeshOptions {
+    let words = arguments.iter().map(|word| word.to_string_lossy().into());
+    let words: Vec<String> = words.collect();
+    let named = environment::typed_option(&words, "--mesh").map(Utf8PathBuf::from);
+    MeshOptions {
+        environment: environment::in_words(&words),
+        directory: named.filter(|named| mesh_dir::needs_option(named, true)),
     }
 }
 

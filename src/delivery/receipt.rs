@@ -79,6 +79,8 @@ pub(crate) enum ExactStep {
     Health,
     /// The test of a binding which the service has not got.
     Login,
+    /// The build, pull or export of an image, on the controller.
+    Image,
 }
 
 impl ExactStep {
@@ -89,6 +91,7 @@ impl ExactStep {
             Self::Sync => "sync",
             Self::Health => "health",
             Self::Login => "login",
+            Self::Image => "image",
         }
     }
 }
@@ -240,6 +243,15 @@ impl Failure {
 
     pub(crate) fn is_of_health_test(&self) -> bool {
         self.step.exact == Some(ExactStep::Health)
+    }
+
+    pub(crate) fn of_image(mut self) -> Self {
+        self.step.exact = Some(ExactStep::Image);
+        self
+    }
+
+    pub(crate) fn is_of_image(&self) -> bool {
+        self.step.exact == Some(ExactStep::Image)
     }
 
     pub(crate) fn of_new_binding(mut self) -> Self {

@@ -1,6 +1,7 @@
 //! Reads the journal and the state of the processes in `run`.
 
 pub(crate) mod listing;
+mod servers;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

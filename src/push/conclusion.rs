@@ -136,7 +136,7 @@ pub(super) fn conclude(
         report.out_of_rounds.clear();
     }
     add_keeping(&mut report, inputs, state, progress);
-    add_maintenance(&mut report, inputs, &world);
+    add_maintenance(&mut report, inputs, &world, progress);
     for (name, fault) in &progress.images.older {
         report.refused.extend([(name.clone(), fault.to_string())]);
         inputs.note(fault.clone());
@@ -171,7 +171,16 @@ pub(super) fn conclude(
                 .move_error(name)
                 .or(progress.data.inspection_error(name));
             problem.cause = cause.cloned();
-            inputs.note(problem.data_finding());
+            let mut finding = problem.data_finding();
+            // A recovery goes on, and withdraws the finding.
+            if matches!(
+                problem.state,
+                Some(DataState::Withheld | DataState::Abandoned)
+            ) && !inputs.deploy.recovers
+            {
+                finding.severity = Severity::Fault;
+            }
+            inputs.note(finding);
             add_data_wait(&mut report, inputs.mesh, name);
         }
     }
@@ -281,11 +290,17 @@ fn add_keeping(report: &mut Report, inputs: &Inputs<'_>, state: &CachedState, pr
 }
 
 /// `grid maintenance` also answers for the balancers that it has left out, such as one on hold.
-fn add_maintenance(report: &mut Report, inputs: &Inputs<'_>, world: &World<'_>) {
+fn add_maintenance(
+    report: &mut Report,
+    inputs: &Inputs<'_>,
+    world: &World<'_>,
+    progress: &Progress,
+) {
     let is_left_out = |node: &NodeName, route: &ServiceName| {
         inputs.deploy.scope.maintained_route() == Some(route) && !report.failed.contains_key(node)
     };
-    let faults = windows::outdated_routes(world, Severity::Fault, is_left_out);
+    let mut faults = windows::outdated_routes(world, Severity::Fault, is_left_out);
+    faults.extend(progress.withdrawn_window.iter().map(windows::withdrawn));
     let warnings = windows::outdated_routes(world, Severity::Warning, |node, route| {
         !is_left_out(node, route)
     });

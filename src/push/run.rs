@@ -127,6 +127,7 @@ impl Run<'_> {
         if !self.inputs.deploy.works_from_record() {
             confirm_delivered(self.inputs.mesh, &mut self.state);
         }
+        self.progress.withdrawn_window = self.withdraw_unreached_window();
         let services = self.end_isolation(|planner| planner.schedule().schedule)?;
         let mut result = conclude(self.inputs, &self.state, &self.progress, &left, services);
         number_rollbacks(&mut result.report.rollouts, || self.state.catalog())?;

@@ -219,6 +219,14 @@ impl Machine {
         }
     }
 
+    /// Takes back one [`Self::force_reapply`] that the machine has not acknowledged.
+    pub(crate) fn cancel_reapply(&mut self, service: &ServiceName) {
+        let applied = self.holds(service).map_or(0, |held| held.again);
+        if let Some(times) = self.again.get_mut(service) {
+            *times = times.saturating_sub(1).max(applied);
+        }
+    }
+
     /// Forces the grant list of `provider` to be reloaded by the next send.
     pub fn reload(&mut self, provider: &ServiceName) {
         let times = self.reloads.entry(provider.clone()).or_default();

@@ -108,9 +108,7 @@ fn commands_edit_only_the_environment() {
         (&["hold", "spare", "test"], "hold = \"test\""),
         (&["unhold", "spare"], "hold = false"),
     ] {
-        staging(&bench, command)
-            .exits(0)
-            .prints("`grid --env staging ");
+        staging(&bench, command).exits(0).prints(" --env staging`");
         let text = bench.read("env/staging.toml");
         assert!(
             text.starts_with("# Staging") && text.contains(written),

@@ -55,7 +55,9 @@ fn the_engine_sees_only_the_filtered_files_and_its_failure_is_shown() {
         .grid_with(("GRID_ENGINE", engine.to_str().unwrap()), &["push", "m"])
         .exits(4)
         .prints("files: ./.dockerignore ./Dockerfile ./code\n")
-        .prints("no compiler");
+        .prints("no compiler")
+        .prints("not sent, because of an error on this computer: app has no image")
+        .prints("next: fix the image, or the container engine of this computer, then");
 }
 
 #[test]

@@ -383,7 +383,7 @@ fn the_remedy_of_a_hold_names_the_environment() {
     for command in [&["push", "m"][..], &["plan"], &["status"]] {
         let output = staging(command).all();
         assert!(
-            output.contains("`grid --env staging rollback app --end`"),
+            output.contains("`grid rollback app --end --env staging`"),
             "{output}"
         );
         assert!(!output.contains("`grid rollback"), "{output}");

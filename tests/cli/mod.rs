@@ -71,6 +71,7 @@ mod stale_checkouts;
 mod status;
 mod stopped;
 mod stored_secrets;
+mod suggested_commands;
 mod undefined;
 mod unexpanded_env;
 mod variables;

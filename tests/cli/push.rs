@@ -115,12 +115,12 @@ fn failed_push_reports_failure_rollback_and_waiting_services() {
              accounts | disk full
              rolled back to the previous release
     contact  borealis  named    verified, nothing to repair
-    warning: accounts on atlas is down: the rollback failed to restore it
+    error: accounts on atlas is down: the rollback failed to restore it
     incomplete: 0 machines sent, 1 failed, 1 already current, 1 waits
     failed      atlas     see above
     waits       borealis  billing waits for accounts on atlas: atlas failed
     accounts on atlas is down, with the version of push 1: its change did not arrive, because it failed
-    ! warning: accounts on atlas is down: the rollback failed to restore it
+    ! error: accounts on atlas is down: the rollback failed to restore it
     ! exit 4: a machine failed or is waiting for another
     ! next: fix `load` of accounts (it receives the grant list on stdin) or the error it reported on atlas, then run `grid push --behind`
     [exit 4]

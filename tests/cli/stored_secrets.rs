@@ -265,7 +265,7 @@ fn each_environment_has_its_own_value() {
     let push = ["--env", "staging", "push", "m"];
     let unset = bench
         .grid(&push)
-        .prints("grid --env staging secret set pay");
+        .prints("grid secret set pay --env staging");
     assert_ne!(unset.code(), 0);
     bench
         .grid_reading(b"test", &["--env", "staging", "secret", "set", "pay"])

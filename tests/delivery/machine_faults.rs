@@ -85,7 +85,14 @@ fn read_only_or_full_root_is_reported_and_next_send_succeeds(shell: Shell) {
     let refused = bed.refused(&[app("2")]);
     let hint = refused.hint.as_deref().unwrap();
     assert!(hint.contains("free some space"), "{refused:?}");
+    assert!(refused.cause.contains("No space left"), "{refused:?}");
     fs::remove_file(&filler).unwrap();
+    // A command fills it, and the rollback frees the room again.
+    let fill = "cat /dev/zero >filler 2>/dev/null; printf %9000s x >state";
+    let (failed, _) = bed.rolled_back(&[app("2").command("apply", fill)]);
+    let printed = failed.output.join("\n");
+    assert!(printed.contains("No space left on device"), "{failed:?}");
+    assert!(failed.hint.unwrap().contains("free some space"));
     bed.applied(&[app("2")]);
     assert_eq!(bed.read("services/app/a").unwrap(), "2");
 }

@@ -110,7 +110,7 @@ fn a_renamed_environment_adopts_its_store_or_export() {
     }
     f.bench
         .copy(".grid/environments/staging", ".grid/environments/qa");
-    says(f.grid("--env qa status"), 8, "`grid --env qa store adopt`");
+    says(f.grid("--env qa status"), 8, "`grid store adopt --env qa`");
     f.grid("--env qa store adopt").exits(0);
     f.grid("--env qa status --exit-code").exits(0);
     says(f.grid("--env test store import backup"), 8, "add `--adopt`");

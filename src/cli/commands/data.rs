@@ -158,12 +158,12 @@ pub(super) fn with_json_failure<V: serde::Serialize>(
 pub(super) fn stopped_move_hint(unmoved: &[DataProblem]) -> Option<String> {
     let first = &unmoved.first()?.service;
     let command = if unmoved.iter().all(|problem| problem.service == *first) {
-        format!("grid move {first}")
+        format!("`grid move {first}`")
     } else {
-        "grid move".to_owned()
+        "`grid move`".to_owned()
     };
     Some(format!(
-        "the data has not moved: run `{command}` to move it, or declare its old place again"
+        "the data has not moved: run {command} to move it, or declare its old place again"
     ))
 }
 

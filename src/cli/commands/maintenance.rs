@@ -83,6 +83,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     // The store decides, because the checkout may be older or newer than the deployed service.
     let service = &name(&arguments.service, ServiceName::new)?;
     let route = &route_of(service).ok_or_else(|| without_route(&loaded.mesh, service))?;
+    if loaded.mesh.services.contains_key(route) {
+        let action = format!("change the maintenance of {service}");
+        context.require_store((&directory, &loaded), &action)?;
+    }
     let request = PushRequest {
         wait: arguments.wait,
         deploy: DeployOptions {

@@ -1,4 +1,4 @@
-//! `grid ps`: lists the processes and jobs in `run`.
+//! `grid ps`: lists the processes and jobs in `run`, and the servers from `packages`.
 
 use clap::Args;
 use jiff::Timestamp;
@@ -21,7 +21,8 @@ const HEADERS: [&str; 9] = [
 #[command(after_help = "Examples:\n  \
         grid ps        every service\n  \
         grid ps app    one service\n\n\
-        Shows the deployed entries of `run`, on the machines that are not on hold. An unknown figure is blank. It tests \
+        Shows the deployed entries of `run` and `units`, and the servers of providers, on the machines that are not on \
+        hold. An unknown figure is blank. It tests \
         nothing, so the exit status is 0 whatever their states are, and 4 if a machine does not answer.")]
 pub struct Arguments {
     /// Only this service

@@ -68,6 +68,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             "cannot restart {name}: the machines are on hold"
         )));
     }
+    if !arguments.flush {
+        context.require_store((&directory, &loaded), &format!("restart {name}"))?;
+    }
     let (targets, scope) = match (arguments.flush, arguments.nodes.is_empty()) {
         (true, _) => (Targets::selected(&nodes), Scope::Everything),
         (false, true) => (Targets::Holders(name.clone()), Scope::Restart(name.clone())),

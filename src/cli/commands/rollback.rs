@@ -69,6 +69,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     }
     let (directory, loaded) = context.declaration()?;
     let named = services(&loaded.mesh, arguments)?;
+    let action = format!("roll back {}", arguments.service.join(", "));
+    context.require_store((&directory, &loaded), &action)?;
     let affected = with_followers(&loaded.mesh, &named);
     let nodes = affected.iter().flat_map(|service| &service.nodes);
     let nodes = nodes.filter_map(|node| loaded.mesh.nodes.get(node));

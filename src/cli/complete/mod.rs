@@ -110,15 +110,7 @@ fn find_candidates(words: &[String]) -> Vec<CompletionCandidate> {
 
 /// The directory given by `--mesh` or $GRID_MESH. Expands `~`, which the shell may pass literally.
 fn named_mesh(words: &[String]) -> Option<Utf8PathBuf> {
-    let mut typed = None;
-    let mut words = words.iter();
-    while let Some(word) = words.next() {
-        if word == "--mesh" {
-            typed = words.next().cloned();
-        } else if let Some(directory) = word.strip_prefix("--mesh=") {
-            typed = Some(directory.to_owned());
-        }
-    }
+    let typed = super::environment::typed_option(words, "--mesh").map(str::to_owned);
     let directory = typed.or_else(|| std::env::var("GRID_MESH").ok())?;
     let home = std::env::var("HOME").ok();
     Some(match (directory.strip_prefix("~/"), home) {

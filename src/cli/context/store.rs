@@ -80,6 +80,25 @@ impl Context {
         Ok(store)
     }
 
+    /// Refuses `action`, which needs the record of earlier pushes, if there is no store.
+    pub(in crate::cli) fn require_store(
+        &self,
+        (folder, loaded): (&Utf8Path, &Loaded),
+        action: &str,
+    ) -> Result<(), CommandError> {
+        let location = self.location_of(folder, loaded)?;
+        if location.exists()? {
+            return Ok(());
+        }
+        let cause = format!("cannot {action}: this checkout has no store at {location}");
+        Err(CommandError::usage(cause).hint(if location.is_shared() {
+            "check `store` in mesh.toml and $GRID_STORE; if this mesh was never pushed, run `grid push --all`"
+        } else {
+            "to share the store of the checkout that deploys this mesh, run `grid store migrate URL` there, and set \
+             `store` in [mesh] to that URL; if this mesh was never pushed, run `grid push --all`"
+        }))
+    }
+
     /// Opens the store read-only.
     pub fn open_reading(&self, folder: &Utf8Path, what: &str) -> Result<MeshStore, CommandError> {
         let location = self.location(folder)?;

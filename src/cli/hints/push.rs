@@ -376,6 +376,8 @@ pub(crate) fn describe_fix(loaded: &Loaded, report: &Report, nodes: BTreeSet<&No
         let failure = problem.and_then(phrases::failure_of);
         if let Some(Problem::Uncomposable(error)) = problem {
             sources.insert(error.remedy());
+        } else if failure.is_some_and(|failure| failure.is_of_image()) {
+            sources.insert("fix the image, or the container engine of this computer".to_owned());
         } else if let Some(balancer) =
             failure.and_then(|failure| unreached_balancer(&failure.cause))
         {

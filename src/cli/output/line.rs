@@ -8,9 +8,9 @@ use std::fmt::Display;
 
 use anstyle::{AnsiColor, Style};
 
+use super::advice::MeshOptions;
 use super::redact;
-use crate::cli::environment::qualify_commands;
-use crate::types::{EnvironmentName, Finding, Severity};
+use crate::types::{Finding, Severity};
 
 /// Lines never wrap at fewer columns than this.
 const MIN_WIDTH: usize = 20;
@@ -92,6 +92,7 @@ impl Line {
     pub(crate) fn finding(finding: &Finding) -> Self {
         match finding.severity {
             Severity::Note => Self::note(finding),
+            Severity::Fault => Self::new().look(TextStyle::Bad, "error: ").plain(finding),
             _ => Self::new().look(TextStyle::Warn, format!("warning: {finding}")),
         }
     }
@@ -124,12 +125,12 @@ impl Line {
         self
     }
 
-    /// The line with `--env` in its suggested commands. Verbatim lines quote files, so they stay unchanged.
-    pub(super) fn in_environment(&self, environment: Option<&EnvironmentName>) -> Cow<'_, Self> {
+    /// The line with `options` in its suggested commands. Verbatim lines quote files, so they stay unchanged.
+    pub(super) fn with_options(&self, options: &MeshOptions) -> Cow<'_, Self> {
         let mut line = Cow::Borrowed(self);
-        if let Some(name) = environment.filter(|_| !self.verbatim) {
+        if !self.verbatim && self.spans.iter().any(|(_, text)| options.apply_to(text)) {
             for (_, text) in &mut line.to_mut().spans {
-                *text = qualify_commands(text, name);
+                *text = clean(&options.add_to(text));
             }
         }
         line

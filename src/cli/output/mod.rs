@@ -1,5 +1,6 @@
 //! Terminal output: streams, styling, shared message fragments, and the narration and summary of a push.
 
+pub(super) mod advice;
 mod confirmation;
 mod excerpt;
 pub(super) mod fitted_table;

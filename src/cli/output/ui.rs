@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex};
 use anstream::{AutoStream, ColorChoice};
 use serde::Serialize;
 
+use super::advice::MeshOptions;
 use super::excerpt::excerpt;
 pub use super::line::{Line, TextStyle, clean};
 use super::progress::{SharedBars, lock, with_bars_suspended};
@@ -115,8 +116,8 @@ pub struct Ui {
     pub interactive: bool,
     /// The failures that were printed since the last successful send, which a summary need not repeat.
     pub(super) recent_failures: Vec<(crate::types::NodeName, String)>,
-    /// The environment that suggested commands must name.
-    pub(in crate::cli) environment: Option<crate::types::EnvironmentName>,
+    /// The options that suggested commands need.
+    pub(in crate::cli) mesh_options: MeshOptions,
 }
 
 impl std::fmt::Debug for Ui {
@@ -145,7 +146,7 @@ impl Ui {
             verbose: false,
             quiet: false,
             is_asking: Arc::default(),
-            environment: None,
+            mesh_options: MeshOptions::default(),
             recent_failures: Vec::new(),
             interactive: io::stdin().is_terminal() && io::stderr().is_terminal(),
         }
@@ -218,7 +219,7 @@ impl Ui {
     ) -> Result<(), CommandError> {
         let mut text = String::new();
         for line in lines {
-            text.push_str(&line.in_environment(self.environment.as_ref()).styled(width));
+            text.push_str(&line.with_options(&self.mesh_options).styled(width));
         }
         self.write_out(text.as_bytes())
     }
@@ -232,11 +233,12 @@ impl Ui {
     /// Prints JSON to stdout. Set `one_line` for event streams.
     pub fn json(&mut self, value: &impl Serialize, one_line: bool) -> Result<(), CommandError> {
         let text = to_json(value, one_line).and_then(|text| {
-            if redact::keys(&text) == text {
+            if redact::keys(&text) == text && !self.mesh_options.apply_to(&text) {
                 return Ok(text);
             }
             let mut value = serde_json::to_value(value)?;
             redact::keys_in_json(&mut value);
+            self.mesh_options.add_to_json(&mut value);
             to_json(&value, one_line)
         });
         let mut text =
@@ -258,7 +260,7 @@ impl Ui {
 
     /// Prints a line to stderr.
     pub fn note(&mut self, line: &Line) {
-        let line = line.in_environment(self.environment.as_ref());
+        let line = line.with_options(&self.mesh_options);
         let text = line.styled(width_of(&io::stderr()));
         self.write_err(text.as_bytes());
     }
@@ -325,10 +327,10 @@ impl Ui {
     /// Returns a callback that prints lines to stderr from any thread.
     pub(crate) fn stderr_printer(&self) -> impl Fn(&Line) + Send + Sync + 'static {
         let (bars, choice) = (Arc::clone(&self.bars), self.choice);
-        let environment = self.environment.clone();
+        let options = self.mesh_options.clone();
         move |line| {
             let mut err = AutoStream::new(io::stderr(), choice);
-            let line = line.in_environment(environment.as_ref());
+            let line = line.with_options(&options);
             let text = line.styled(width_of(&io::stderr()));
             write_err(&mut err, &bars, text.as_bytes());
         }

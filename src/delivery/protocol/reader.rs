@@ -281,7 +281,7 @@ impl<'a> MessageReader<'a> {
             Some(service) => process_hint(hint, &printed, run.as_ref(), service),
             None => hint,
         };
-        Failure {
+        let failure = Failure {
             step: FailedStep {
                 exact: if codes.contains(&ErrorCode::WrittenFiles) {
                     Some(ExactStep::WrittenFiles)
@@ -297,6 +297,11 @@ impl<'a> MessageReader<'a> {
             hint,
             cause,
             output,
+        };
+        if codes.contains(&ErrorCode::DiskFull) {
+            failure.on_full_disk()
+        } else {
+            failure
         }
     }
 

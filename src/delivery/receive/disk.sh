@@ -112,7 +112,9 @@ release_space() {
 # Whether the root's file system has less than 1 MiB or 16 inodes left.
 is_exhausted() {
 	local IFS=" "
-	# shellcheck disable=SC2046 # four numbers
-	set -- $(stat -f -c "%a %S %d %c" "$root")
-	[ $# = 4 ] && { [ $(($1 * $2)) -lt 1048576 ] || { [ "$3" -lt 16 ] && [ "$4" -gt 0 ]; }; }
+	# shellcheck disable=SC2046 # five numbers
+	set -- $(stat -f -c "%a %S %d %c %b" "$root")
+	# A file system without a limit reports no blocks or no inodes at all.
+	[ $# = 5 ] && [ "$5" -gt 0 ] || return 1
+	[ $(($1 * $2)) -lt 1048576 ] || { [ "$3" -lt 16 ] && [ "$4" -gt 0 ]; }
 }

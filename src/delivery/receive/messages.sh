@@ -66,6 +66,10 @@ fail() {
 	[ "$failure_step" ] || {
 		failure_step=$1 failure_service=$2 failure_codes=${4-}
 		failure_text=$(printf "%.1000s" "${3%%"$nl"*}")
+		# Shells and tar do not reliably name a full disk, so the file system is asked, before a rollback frees space.
+		case $failure_codes in
+		*root-io* | *exit-*) ! is_exhausted 2>/dev/null || failure_codes="$failure_codes disk-full" ;;
+		esac
 	}
 	return 1
 }
@@ -75,10 +79,6 @@ report_failure() {
 	local IFS=" " code
 	case $failure_codes in *exit-*) ! { true >"$scratch/program" && chmod 700 "$scratch/program" && [ ! -x "$scratch/program" ]; } || say "code noexec" ;; esac
 	case $failure_codes in *exit-*) ! has_run_out_of_memory || say "code out-of-memory" ;; esac
-	# Shells and tar do not reliably name a full disk, so the file system is asked.
-	if has "$failure_codes" root-io; then
-		case $(stat -f -c "%a %b" "$root") in "0 "[1-9]*) say "code disk-full" ;; esac
-	fi
 	for code in $failure_codes; do say "code $code"; done
 	say "fail ${failure_step:-start} $failure_service $failure_text"
 }

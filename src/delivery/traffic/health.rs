@@ -248,9 +248,9 @@ impl TrafficControl {
         let last = lines.pop()?;
         let cause = match last.strip_prefix("exit ") {
             Some("124" | "137") => "its check timed out".to_owned(),
-            Some(code) => lines
-                .pop()
-                .unwrap_or_else(|| format!("its check exited with {code}")),
+            Some(code) => {
+                pop_message(&mut lines).unwrap_or_else(|| format!("its check exited with {code}"))
+            }
             None => last,
         };
         Some(Failure {
@@ -318,6 +318,26 @@ impl TrafficControl {
         }
         findings
     }
+}
+
+/// Takes the last message. PostgreSQL continues an error on further lines, which say little without it.
+fn pop_message(lines: &mut Vec<String>) -> Option<String> {
+    const CONTINUATIONS: [&str; 7] = [
+        "DETAIL:",
+        "HINT:",
+        "CONTEXT:",
+        "QUERY:",
+        "LINE ",
+        "^",
+        "Is the server running",
+    ];
+    let starts_message = |line: &String| {
+        let line = line.trim_start();
+        !CONTINUATIONS.iter().any(|start| line.starts_with(start))
+    };
+    let message = lines.split_off(lines.iter().rposition(starts_message).unwrap_or(0));
+    let parts: Vec<_> = message.iter().map(|line| line.trim()).collect();
+    (!parts.is_empty()).then(|| parts.join(" "))
 }
 
 fn finding(

@@ -243,6 +243,31 @@ fn a_balancer_that_is_left_out_fails_the_command_and_follows_later() {
 }
 
 #[test]
+fn a_maintenance_that_reaches_no_balancer_is_withdrawn() {
+    let held = MESH.replace("courier =", "hold = 'repair', courier =");
+    let mut shop = Shop::deployed();
+    let before = shop.instances();
+    shop.declaration.clone_from(&held);
+    assert!(!shop.order("app", on(true)));
+    shop.says("app is not in maintenance, because the change has reached no balancer");
+    assert!(
+        !shop.output.contains("is in maintenance"),
+        "{}",
+        shop.output
+    );
+    shop.declaration = MESH.to_owned();
+    assert!(shop.push());
+    assert_eq!(shop.instances(), before);
+
+    // One that has begun stays, so its freeze can end while no balancer answers.
+    assert!(shop.order("app", on(true)));
+    shop.declaration = held;
+    shop.order("app", on(false));
+    let windows = shop.state().deployments.maintenance;
+    assert!(!windows["app"].is_frozen);
+}
+
+#[test]
 fn a_freeze_holds_back_only_another_version_of_its_service() {
     let mut shop = Shop::deployed();
     assert!(shop.order("app", on(true)));

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154
-# Follows processes.sh, whose arguments are the units. Prints the machine's time, and then the figures of each unit.
+# Follows processes.sh, whose arguments are the units. Prints the figures of each unit.
 
 # A container's processes are not in the control group of its unit. These lines replace those of the unit.
 print_container() {
@@ -12,7 +12,6 @@ print_container() {
 	sed 's/^/MemoryCurrent=/' "/sys/fs/cgroup/$group/memory.current"
 	sed -n 's/^usage_usec \(.*\)/CPUUsageNSec=\1000/p' "/sys/fs/cgroup/$group/cpu.stat"
 }
-echo "figures $(date +%s)"
 systemctl show --property Id,MemoryCurrent,CPUUsageNSec,NextElapseUSecRealtime "$@" || exit
 grep -ls '^Environment=GRID_CONTAINER=' "$prefix"* | while read -r file; do
 	unit=${file##*/}

@@ -8,6 +8,7 @@ use jiff::tz::TimeZone;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::servers::Server;
 use super::{JobRun, ProcessState, Properties, TIMEOUT, UNIT_DIRECTORY, Unit, properties, units};
 use crate::delivery::invocation::Invocation;
 use crate::delivery::{Couriers, Secrets, Target};
@@ -19,7 +20,7 @@ use crate::state::steps::STOPPED_MARKER;
 use crate::types::shell::ShellScript;
 use crate::types::{MeshName, NodeName, ServiceName};
 
-/// The processes and jobs in `run`.
+/// The processes and jobs in `run`, and the servers from `packages`.
 #[derive(Debug, Default, Serialize, JsonSchema)]
 pub(crate) struct ProcessListing {
     /// In order of service, process and machine. An unknown figure is omitted.
@@ -33,7 +34,7 @@ pub(crate) struct ProcessListing {
 pub(crate) struct ListedProcess {
     /// The service.
     pub service: ServiceName,
-    /// The name in `run`.
+    /// The name in `run`. For a server, the kind of its provider, or its name in `units`.
     pub process: ProcessName,
     /// The machine.
     pub node: NodeName,
@@ -68,32 +69,43 @@ pub(crate) fn list(
     service: Option<&ServiceName>,
 ) -> ProcessListing {
     let machine = |node: &NodeName| {
-        let mut units = all_units(&mesh.name, &fleet.get(node)?.sent.as_ref()?.manifest);
-        units.retain(|(unit, _)| service.is_none_or(|name| unit.service == *name));
+        let release = &fleet.get(node)?.sent.as_ref()?.manifest;
+        let is_selected = |unit: &Unit| service.is_none_or(|name| unit.service == *name);
+        let mut units = all_units(&mesh.name, release);
+        units.retain(|(unit, _)| is_selected(unit));
+        let mut servers = Server::all(mesh, release);
+        servers.retain(|server| is_selected(&server.unit));
         let target = Target::new(mesh, mesh.nodes.get(node)?);
-        (!units.is_empty()).then_some((target, units))
+        (!units.is_empty() || !servers.is_empty())
+            .then(|| (target, (node.clone(), (units, servers))))
     };
-    let (targets, units): (Vec<_>, Vec<_>) = nodes.iter().filter_map(machine).unzip();
+    let (targets, machines): (Vec<_>, BTreeMap<_, _>) = nodes.iter().filter_map(machine).unzip();
     let prefix = match service {
         Some(name) => unit_prefix(&mesh.name, name),
         None => format!("grid.{}.", mesh.name),
     };
     let mut answers = Invocation::run_all(couriers, &targets, &Secrets::default(), |target| {
+        let (units, servers) = machines.get(&target.node.name)?;
         let mut script = ShellScript::default();
-        script
-            .set("prefix", &format!("{UNIT_DIRECTORY}/{prefix}"))
-            .set("root", target.node.root.as_str())
-            .include(include_str!("../processes.sh"))
-            .include(include_str!("figures.sh"));
+        script.line("echo \"figures $(date +%s)\"");
+        Server::query(servers, &mut script);
+        if !units.is_empty() {
+            script
+                .set("prefix", &format!("{UNIT_DIRECTORY}/{prefix}"))
+                .set("root", target.node.root.as_str())
+                .include(include_str!("../processes.sh"))
+                .include(include_str!("figures.sh"));
+        }
         Some(Invocation::of(&script, TIMEOUT))
     });
     let mut listing = ProcessListing::default();
-    for (node, units) in targets.iter().map(|target| &target.node.name).zip(units) {
-        let answer = answers.remove(node).transpose().unwrap_or_else(|error| {
+    for (node, (mut units, servers)) in machines {
+        units.extend(servers.into_iter().map(|server| (server.unit, false)));
+        let answer = answers.remove(&node).transpose().unwrap_or_else(|error| {
             listing.failed.insert(node.clone(), error.cause);
             None
         });
-        let found = parse(node, units, &answer.unwrap_or_default());
+        let found = parse(&node, units, &answer.unwrap_or_default());
         listing.processes.extend(found);
     }
     let processes = &mut listing.processes;

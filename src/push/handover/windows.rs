@@ -1,8 +1,10 @@
-//! Passes the maintenance of a replaced service on to its successor.
+//! Passes the maintenance of a replaced service on to its successor, and withdraws one that has not begun.
 
-use crate::compose::replacements::domains::route_of;
+use crate::compose::replacements::domains::{backend_of, route_of};
 use crate::push::run::Run;
 use crate::state::maintenance::window_names;
+use crate::state::steps::MAINTENANCE_PAGE;
+use crate::types::ServiceName;
 
 impl Run<'_> {
     /// Must precede each tracking of the handovers, which forgets a service that has left.
@@ -27,5 +29,30 @@ impl Run<'_> {
             }
         }
         self.state.set_maintenance(windows);
+    }
+
+    /// Withdraws the order of `grid maintenance on` if no balancer can have it, and returns its service. Otherwise an
+    /// unrelated push would turn visitors away, at a time that nobody has chosen.
+    pub fn withdraw_unreached_window(&mut self) -> Option<ServiceName> {
+        let route = self.inputs.deploy.scope.maintained_route()?;
+        let service = backend_of(route)?;
+        let mut windows = self.state.deployments.maintenance.clone();
+        windows.remove(&service)?;
+        let mut balancers = Vec::new();
+        for (node, machine) in &self.state.fleet {
+            let mut possible = machine.possible().filter(|(name, _)| *name == route);
+            if possible.any(|(_, held)| held.command(route, MAINTENANCE_PAGE).is_some()) {
+                return None;
+            }
+            balancers.extend(machine.holds(route).map(|_| node.clone()));
+        }
+        if balancers.is_empty() {
+            return None;
+        }
+        for node in &balancers {
+            self.state.machine(node).cancel_reapply(route);
+        }
+        self.state.set_maintenance(windows);
+        Some(service)
     }
 }

@@ -269,7 +269,7 @@ pub(in crate::push) fn outdated_machines(
             .get(name)
             .zip(progress.errors.get(name))
         {
-            let problem = Problem::Refused(failure(StepKind::Source, cause));
+            let problem = Problem::Refused(failure(StepKind::Source, cause).of_image());
             let nodes = service.nodes.iter().filter(|node| !inputs.is_on_hold(node));
             failures.extend(nodes.map(|node| (node.clone(), problem.clone())));
         }

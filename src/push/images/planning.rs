@@ -113,6 +113,12 @@ impl Planner<'_> {
         Ok(images)
     }
 
+    /// Whether `cause` is the failure of the controller's engine to provide the image of `name`.
+    pub fn is_image_error(&self, name: &ServiceName, cause: &str) -> bool {
+        let error = self.progress.images.errors.get(name);
+        error.is_some_and(|error| error == cause)
+    }
+
     fn usable_image(
         &self,
         send: &Send,

@@ -65,7 +65,7 @@ fn refusal(world: &World<'_>, absent: &Absent, service: &Service) -> Option<Refu
             route.service
         ),
         remedy: format!(
-            "repeat those rules in `web.haproxy` of {}, or end that list with \"http-request allow\"",
+            "repeat those rules in `web.haproxy` of {}, or make those paths public by ending that list with \"http-request allow\"",
             route.service
         ),
     })

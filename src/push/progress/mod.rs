@@ -39,6 +39,8 @@ pub(super) struct Progress {
     pub repaired: BTreeSet<NodeName>,
     /// The machines that a send has found without their token.
     pub emptied: BTreeSet<NodeName>,
+    /// The service whose `grid maintenance on` has reached no balancer.
+    pub withdrawn_window: Option<ServiceName>,
     pub round: RoundState,
 
     pub accounts: AccountProgress,

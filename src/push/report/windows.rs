@@ -32,6 +32,14 @@ pub(in crate::push) fn notes(world: &World<'_>) -> Vec<Finding> {
     world.deployments.maintenance.iter().map(note).collect()
 }
 
+pub(in crate::push) fn withdrawn(name: &ServiceName) -> Finding {
+    let text = format!("{name} is not in maintenance, because the change has reached no balancer");
+    let fault = FindingKind::Route.with(Severity::Fault, text).of(name);
+    fault.with_remedy(
+        "no push starts it later, so repeat this command once a balancer answers".to_owned(),
+    )
+}
+
 /// A finding for each route that some of its `selected` balancers may serve otherwise than the store says.
 pub(in crate::push) fn outdated_routes(
     world: &World<'_>,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::compose::rules::provider_departure::continuing_providers;
 use crate::compose::rules::services::Wait;
 use crate::compose::{Composition, World};
-use crate::delivery::{Failure, StepKind, failure};
+use crate::delivery::{StepKind, failure};
 use crate::push::batch::tasks::Tasks;
 use crate::push::batch::{Batch, Deferral, Omission, Send};
 use crate::push::failures::Problem;
@@ -175,10 +175,12 @@ impl Planner<'_> {
         {
             Ok(images) => batch.sends.push(Send { images, ..send }),
             Err((service, cause)) => {
-                let problem = Problem::Refused(Failure {
-                    service: Some(service),
-                    ..failure(StepKind::Source, cause)
-                });
+                let mut refusal = failure(StepKind::Source, &cause);
+                if self.is_image_error(&service, &cause) {
+                    refusal = refusal.of_image();
+                }
+                refusal.service = Some(service);
+                let problem = Problem::Refused(refusal);
                 batch.omitted.push((node.clone(), Omission::Fails(problem)));
             }
         }

@@ -15,6 +15,9 @@ versions() { for _ in 1 2 3 4 5 6; do get data / -H "Host: shop.example"; done |
 
 machines data web1 web2
 grid 0 init "$B/fresh"
+# `grid` then requires the environment in every command that an output suggests.
+mkdir "$MESH/env" && touch "$MESH/env/staging.toml"
+export GRID_ENV=staging
 for service in app local; do
   mkdir "$MESH/$service"
   release $service 1
@@ -111,8 +114,8 @@ seen "the advice for a failed job showed its output"
 
 at data systemctl stop grid.bed.search.server
 grid 4 push web1
-says "if search is down, \`grid push data\` starts it"
-matches "^next: .*then run .grid push data web1.$"
+says "if search is down, \`grid push data --env staging\` starts it"
+matches "^next: .*then run .grid push data web1 --env staging.$"
 follow_advice 0 "push data web1"
 expect 1 get data :7700
 seen "the advice for a callee that was down started it"

@@ -157,8 +157,19 @@ users() { "$B/$1/rabbitmqctl" -q list_users | cut -f1 | grep -vx -e user -e gues
 grid() {
   local wanted=$1 code=0
   shift
-  "$GRID" --mesh "$MESH" "$@" >"$OUT" 2>&1 </dev/null || code=$?
+  GRID_MESH=$MESH "$GRID" "$@" >"$OUT" 2>&1 </dev/null || code=$?
   [ "$code" = "$wanted" ] || fail "grid $* exited with $code, not $wanted"
+  advice_names_environment "$@"
+}
+# Under --env or $GRID_ENV, each command that the last output suggests must act on that environment.
+advice_names_environment() { # ARGUMENT...
+  local name=${GRID_ENV-} arguments=" $* " command
+  [[ ! ${arguments%% -- *} =~ \ --env\ ([^ ]+) ]] || name=${BASH_REMATCH[1]}
+  [ "$name" ] || return 0
+  # shellcheck disable=SC2016 # backticks
+  while read -r command; do
+    [[ "${command%% -- *} " = *" --env $name "* ]] || fail "the advice lacks --env $name: $command"
+  done < <(grep -ao '`grid [^`]*`' "$OUT" | tr -d '`' | grep -v '^grid init')
 }
 says() { grep -qF -- "$1" "$OUT" || fail "the output does not say: $1"; }
 matches() { grep -qE -- "$1" "$OUT" || fail "the output does not match: $1"; }

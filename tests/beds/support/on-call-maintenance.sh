@@ -9,13 +9,19 @@ list_processes() {
   matches "^app.nightly +web1 +scheduled +success, $age ago +in [0-9]+ "
   matches "^app.broken +web1 +failed +exit-code, $age ago +in [0-9]+ "
   matches "^box.main +web1 +running +$age +0 .*$cpu *$"
+  matches "^db.postgresql +web2 +running +$age +0 .*$cpu *$"
+  matches "^cache.redis +web2 +running +$age +0 .*$cpu *$"
+  at web2 sh -c 'systemctl stop "postgresql@*"'
+  grid 0 ps db
+  matches "^db.postgresql +web2 +stopped"
+  at web2 systemctl restart postgresql
   on_terminal 0 -- ps app
   matches 'app.worker +web1 +running'
   grid 0 ps box --json
   says '"cpu_milliseconds"'
   says '"next_run"'
   silent '"app"'
-  seen "ps listed daemons, jobs and a container"
+  seen "ps listed daemons, jobs, a container and the servers from packages"
 }
 
 # A site with a balancer on each machine, and a container at one of its paths.
@@ -121,6 +127,15 @@ end_maintenance() {
   grid 0 push --behind
   expect 1 visit_blog web2
   seen "the maintenance ended, on an unreachable balancer with the next push"
+
+  for name in web1 web2; do at $name systemctl stop ssh; done
+  grid 4 maintenance blog on
+  says "error: blog is not in maintenance"
+  for name in web1 web2; do at $name systemctl start ssh; done
+  grid 0 push --behind
+  says "0 machines sent"
+  expect 1 visit_blog web2
+  seen "a maintenance that had reached no balancer did not begin with the next push"
 
   on_terminal 0 -- maintenance feed on
   [[ $(visit_blog web2 /feed) = *"Down for maintenance"* ]] || fail "the default page is missing"

@@ -252,7 +252,7 @@ fn a_term_or_nested_command_names_the_intended_command() {
         ("render atlas", "`grid compose NODE`"),
         ("render", "`grid signals render`"),
         ("ingest", "`grid evidence`"),
-        ("--env deploy flush", "`grid push --behind`"),
+        ("--env deploy flush", "`grid push --behind --env deploy`"),
         ("--json mint", "`grid issue PROVIDER/CONSUMER`"),
         ("top", "`grid signals top`"),
         ("export file", "`grid store export`"),

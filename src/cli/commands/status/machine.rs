@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 
 use super::overview::{EARLIER, age, commit, origin, paragraphs, version};
+use super::probe::describe_findings;
 use super::{NodeStatus, StatusReport, table};
 use crate::cli::context::{Context, Reading};
 use crate::cli::output::fitted_table::{Cell, FittedTable, TableRow};
@@ -27,7 +28,8 @@ pub(super) fn lines(
         label("machine").look(TextStyle::Strong, node),
         label("state").look(table::style(row), table::state_word(row)),
     ];
-    let details = table::details(reading, node, row, context.today, true);
+    let mut details = describe_findings(&row.health);
+    details.extend(table::details(reading, node, row, context.today, true));
     facts.extend(details.iter().map(|detail| label("").plain(detail)));
     if let Some(declared) = reading.loaded.mesh.nodes.get(node) {
         facts.extend(

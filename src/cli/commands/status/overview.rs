@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
+use super::probe::describe_findings;
 use super::{NodeStatus, StatusReport, table};
 use crate::cli::commands::evidence::ago;
 use crate::cli::context::{Context, Reading};
@@ -37,6 +38,7 @@ struct Group<'a> {
     urgency: Urgency,
     row: &'a NodeStatus,
     release: Option<&'a ReleaseOverview>,
+    /// A line for each finding, and one for the other facts.
     details: Vec<String>,
 }
 
@@ -107,6 +109,9 @@ fn groups<'a>(
         if context.ui.quiet && urgency == Urgency::Healthy {
             continue;
         }
+        let facts = (!details.is_empty()).then(|| details.join("; "));
+        let mut details = describe_findings(&row.health);
+        details.extend(facts);
         let release = overview.releases.get(node);
         let push = release.and_then(|release| release.push);
         let likeness = (
@@ -174,10 +179,9 @@ fn machine_row(
             None => cells.push(Cell::of(EARLIER)),
         }
     }
-    let details = (!group.details.is_empty()).then(|| group.details.join("; "));
     TableRow {
         cells,
-        details: members.into_iter().chain(details).collect(),
+        details: members.into_iter().chain(group.details.clone()).collect(),
     }
 }
 

@@ -5,13 +5,25 @@ use std::collections::BTreeMap;
 use crate::cli::output::phrases;
 use crate::cli::output::phrases::count;
 use crate::ops::processes::ProcessStatus;
+use crate::ops::status::health::MachineHealth;
 use crate::ops::status::verdict::{CurrentView, DriftView, ProbeView};
 use crate::push::FenceOwner;
 use crate::types::{Finding, ServiceName};
 
 const MAX_LISTED_FILES: usize = 3;
 
-/// The texts of each service's findings, in one line.
+/// A line for each finding, with the faults first.
+pub(super) fn describe_findings(health: &MachineHealth) -> Vec<String> {
+    let faults = health.faults().map(|fault| match &fault.service {
+        Some(service) => format!("{service} is unhealthy: {fault}"),
+        None => fault.to_string(),
+    });
+    let warnings = health.warnings().map(with_service);
+    let warnings = warnings.map(|text| format!("warning: {text}"));
+    faults.chain(warnings).collect()
+}
+
+/// The texts of each service's findings, in one string.
 pub(super) fn by_service<'a>(
     findings: impl Iterator<Item = &'a Finding>,
 ) -> BTreeMap<ServiceName, String> {

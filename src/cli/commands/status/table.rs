@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use jiff::civil::Date;
 
-use super::probe::{by_service, describe_probe, describe_processes, with_service};
+use super::probe::{describe_findings, describe_probe, describe_processes};
 use super::{NodeStatus, StatusReport, left_behind, previous_location};
 use crate::cli::context::{Context, Reading};
 use crate::cli::output::phrases::count;
@@ -19,6 +19,7 @@ use crate::state::health::FailedChecks;
 use crate::store::Touch;
 use crate::types::NodeName;
 
+/// The facts about a machine, apart from the probe's findings.
 pub(super) fn details(
     reading: &Reading,
     node: &NodeName,
@@ -112,10 +113,6 @@ pub(super) fn details(
     details.extend(row.set_aside.as_ref().map(set_aside::summary));
     let certificates = row.health.certificates.iter();
     details.extend(certificates.map(|(name, fact)| format!("{name}: {fact}")));
-    let faults = by_service(row.health.faults()).into_iter();
-    details.extend(faults.map(|(name, cause)| format!("{name} is unhealthy: {cause}")));
-    let warnings = row.health.warnings().map(with_service);
-    details.extend(warnings.map(|text| format!("warning: {text}")));
     details.extend(describe_processes(&row.processes));
     details.extend(row.runtimes.iter().map(|runtime| {
         let origin = if runtime.system { " (system)" } else { "" };
@@ -222,11 +219,16 @@ pub(super) fn lines(context: &Context, reading: &Reading, report: &StatusReport)
             continue;
         }
         let details = details(reading, node, row, context.today, context.ui.verbose);
-        cells.push(vec![
-            Line::new().look(TextStyle::Strong, node),
-            Line::new().look(style(row), state_word(row)),
-            Line::of(details.join("; ")),
-        ]);
+        let mut texts = describe_findings(&row.health);
+        texts.push(details.join("; "));
+        // Each line has every column, so that a filter still shows the machine.
+        cells.extend(texts.into_iter().map(|text| {
+            vec![
+                Line::new().look(TextStyle::Strong, node),
+                Line::new().look(style(row), state_word(row)),
+                Line::of(text),
+            ]
+        }));
     }
     let mut lines = heading(reading, report);
     lines.extend(context.ui.table(&["node", "state", "details"], cells));

@@ -58,6 +58,12 @@ pub(crate) fn problem(problem: &Problem) -> String {
         Problem::Refused(why) | Problem::Unwell(why) if why.is_of_new_binding() => {
             format!("the new binding of {} {}", list(&why.service), why.cause)
         }
+        Problem::Refused(why) if why.is_of_image() => {
+            format!(
+                "not sent, because of an error on this computer: {}",
+                strip_errno(&why.cause)
+            )
+        }
         Problem::Refused(why) | Problem::Unwell(why) => format!("failed at {}", failure(why)),
         Problem::RolledBack { failure: why, .. } => format!("failed at {}", failure(why)),
         Problem::Uncertain(why) => {

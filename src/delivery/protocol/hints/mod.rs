@@ -298,7 +298,7 @@ fn machine_hint(step: StepKind, codes: &[ErrorCode], cause: &str) -> Option<&'st
             ErrorCode::Chown => {
                 "the declared `owner` must exist on the machine, and changing ownership requires root (`become = \"sudo\"`)"
             }
-            ErrorCode::DiskFull if in_root => "free some space on the file system of the machine's `root`",
+            ErrorCode::DiskFull if in_root => FREE_SPACE,
             ErrorCode::Obstructed if in_root && step == StepKind::Start => {
                 "part of the path is not a directory: move it away, or set another `root` for the machine"
             }
@@ -382,6 +382,17 @@ fn table_of(service: &ServiceName) -> String {
 }
 
 impl Failure {
+    /// Names the cause of a write that has failed on a full disk. dash calls every failed write an I/O error.
+    pub(super) fn on_full_disk(mut self) -> Self {
+        const OF_DASH: &str = ": I/O error";
+        let lines = self.output.iter_mut().chain([&mut self.cause]);
+        for line in lines.filter(|line| line.contains(OF_DASH)) {
+            *line = line.replace(OF_DASH, ": No space left on device");
+            self.hint = Some(FREE_SPACE.to_owned());
+        }
+        self
+    }
+
     /// Corrects the hint for a service whose declaration has no `apply`.
     pub(crate) fn omit_advice_on_apply(&mut self) {
         self.hint = self
@@ -391,6 +402,7 @@ impl Failure {
     }
 }
 
+const FREE_SPACE: &str = "free some space on the file system of the machine's `root`";
 const MAY_BE_SLOW: &str = "needs longer to start, raise `limits.check`";
 pub(super) const PRINTED_NOTHING: &str = "printed nothing: make it print the cause of the failure";
 const APPLY_MUST_EXIT: &str = "; `apply` must exit, so start a daemon in the background, for example with `[\"sh\", \"-c\", \"… &\"]`";

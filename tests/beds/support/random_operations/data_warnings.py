@@ -29,7 +29,7 @@ def parse_warnings(output: str) -> Iterator[str]:
         document, end = json.JSONDecoder().raw_decode(output)
         output = output[end:]
         for finding in document.get("findings", []):
-            if (finding["severity"], finding["kind"]) == ("warning", "data"):
+            if finding["kind"] == "data" and finding["severity"] in ("warning", "fault"):
                 yield finding["message"]
 
 
