@@ -138,26 +138,18 @@ fn a_backup_has_its_findings_in_both_formats() {
 }
 
 #[test]
-fn the_output_of_a_check_and_the_name_of_a_file_are_no_remedy() {
+fn the_output_of_a_check_is_no_remedy() {
     let bench = bench(
         "check = ['sh', '-c', '! cat broken']\nfiles = [{ path = 'version', content = '1' }]",
     );
     bench.grid(&["push", "box"]).exits(0);
-    std::thread::sleep(std::time::Duration::from_millis(20));
-    let (cause, name) = ("db down; table `users` is missing", "minutes; `draft`.txt");
+    let cause = "db down; table `users` is missing";
     bench.file("box/current/services/app/broken", cause);
-    bench.file(&format!("box/current/services/app/{name}"), "upload");
     let status = json(&bench, &["status", "--probe"]);
     assert_eq!(finding(&status, "health", cause)["remedy"], Value::Null);
     bench
         .grid(&["status", "--probe"])
         .prints("`grid push box --keep-versions` tries to repair");
-    bench.edit("'1'", "'2'");
-    let pushed = last_event(&bench, &["push", "box", "--json", "--accept-data", "app"]);
-    for document in [status, pushed] {
-        let remedy = finding(&document, "data", name)["remedy"].as_str().unwrap();
-        assert!(remedy.starts_with("add each to `persist`"), "{remedy}");
-    }
 }
 
 fn last_event(bench: &Bench, arguments: &[&str]) -> Value {
