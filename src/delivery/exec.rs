@@ -50,6 +50,8 @@ pub(crate) struct ExecRequest {
 pub(crate) enum ExecEvent {
     /// Whole lines of standard output or standard error, without the last newline. A truncated line comes alone.
     Output { lines: String, truncated: bool },
+    /// The service's next version will wait for files that the command has left.
+    Warning(String),
     /// The exit code. This is a machine's last event.
     Finished(Result<u8, Failure>),
 }
@@ -108,10 +110,14 @@ impl Couriers {
         };
         let errors = RefCell::new(Vec::new());
         let code = job.run(&self.worker(), &|event| {
-            if let ExecEvent::Output { lines, .. } = event {
-                let mut errors = errors.borrow_mut();
-                errors.extend(lines.split('\n').map(str::to_owned));
-                errors.truncate(KEPT_ERRORS.1);
+            let mut errors = errors.borrow_mut();
+            match event {
+                ExecEvent::Output { lines, .. } => {
+                    errors.extend(lines.split('\n').map(str::to_owned));
+                    errors.truncate(KEPT_ERRORS.1);
+                }
+                ExecEvent::Warning(text) => errors.push(format!("warning: {text}")),
+                ExecEvent::Finished(_) => {}
             }
         })?;
         Ok((code, errors.into_inner()))
@@ -290,6 +296,15 @@ impl Job<'_, '_> {
                     let output = &mut Unbuffered(terminal.output);
                     relay(link, output, &mut lines.pending, &mark, deadline).map_err(failed)?;
                 }
+                // The command's status matters more than a warning that cannot be shown.
+                (Some(("warning", text)), Some(terminal)) => {
+                    let output = &mut Unbuffered(terminal.output);
+                    _ = io::Write::write_all(
+                        output,
+                        format!("warning: {}\r\n", sanitize(text)).as_bytes(),
+                    );
+                }
+                (Some(("warning", text)), None) => emit(ExecEvent::Warning(sanitize(text))),
                 (Some(("end", code)), _) => match code.parse() {
                     // The exit codes of `timeout`, which a command can also return by itself.
                     Ok(124 | 137 | 143) if started.elapsed() >= timeout => {

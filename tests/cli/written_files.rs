@@ -176,9 +176,14 @@ fn the_files_of_apply_stop_no_version_but_those_of_a_command_do() {
 
     let script = "sleep 0.02; mkdir reports; echo 1 >reports/a; echo 2 >error.log";
     let command = ["exec", "--service", "app", "--", "sh", "-c", script];
-    bench.grid(&command).exits(0);
+    let finished = bench.grid(&command).exits(0);
+    assert_eq!(finished.stdout(), "");
     let line = printed_line(&push(&bench, "3").exits(4));
+    assert_eq!(line, printed_line(&finished));
     assert_eq!(line, r#"persist = ["reports/"]"#);
+    let command = ["run", "app", "--", "touch", "dump"];
+    let finished = bench.grid(&command).exits(0);
+    assert_eq!(printed_line(&finished), r#"persist = ["dump"]"#);
 }
 
 #[test]

@@ -65,6 +65,11 @@ impl<'a> EventPrinter<'a> {
                 ExecEvent::Output { lines, truncated } => {
                     self.print_block(&node, &lines, truncated)
                 }
+                ExecEvent::Warning(text) => {
+                    let text = self.secrets.redact(text);
+                    self.ui.note(&Line::of(format!("warning: {node}: {text}")));
+                    Ok(())
+                }
                 ExecEvent::Finished(result) => self.print_end(node, result),
             };
         }
