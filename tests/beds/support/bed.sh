@@ -169,7 +169,7 @@ advice_names_environment() { # ARGUMENT...
   # shellcheck disable=SC2016 # backticks
   while read -r command; do
     [[ "${command%% -- *} " = *" --env $name "* ]] || fail "the advice lacks --env $name: $command"
-  done < <(grep -ao '`grid [^`]*`' "$OUT" | tr -d '`' | grep -v '^grid init')
+  done < <(grep -ao '`grid [^`]*`' "$OUT" | tr -d '`' | grep -v '^grid init' || :)
 }
 says() { grep -qF -- "$1" "$OUT" || fail "the output does not say: $1"; }
 matches() { grep -qE -- "$1" "$OUT" || fail "the output does not match: $1"; }
