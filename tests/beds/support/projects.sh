@@ -71,6 +71,14 @@ deploy_again() {
   has_styles .second
   has_data
   seen "both outlived a deploy, which started $starts processes and threads"
+
+  # The host decides where the kernel writes a dump, so the bed leaves one itself.
+  at box sh -c 'systemctl kill --signal SEGV "grid.shop.app.*.service" 2>/dev/null
+    echo dump >/var/lib/grid/shop/current/services/app/core'
+  deploy_style .hotfix
+  has_styles .hotfix
+  has_data
+  seen "a crash and its dump did not hold back the next version"
 }
 recover() {
   grid 0 backup --all "$B/backups"
