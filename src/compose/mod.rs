@@ -5,6 +5,7 @@
 mod application;
 mod authorities;
 mod chunk_lists;
+pub(crate) mod container_data;
 pub mod environment;
 mod error;
 mod files;
@@ -12,6 +13,7 @@ pub(crate) mod firewall;
 pub(crate) mod includes;
 mod masking;
 pub mod parts;
+pub(crate) mod probe;
 pub(crate) mod providers;
 mod recorded_sources;
 pub mod render;

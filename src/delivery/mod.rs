@@ -5,7 +5,6 @@
 
 pub(crate) mod activation;
 pub(crate) mod compression;
-pub(crate) mod container_data;
 pub(crate) mod courier;
 mod dispatch;
 mod early_builds;
@@ -38,6 +37,7 @@ pub(crate) mod traffic;
 mod unknown_hosts;
 mod worker;
 
+pub(crate) use crate::compose::container_data;
 pub(crate) use activation::SendHook;
 pub(crate) use courier::QueryMode;
 pub use courier::{DeliveryEvent, Dispatch, Progress, QueryRequest, SendRequest, Target};

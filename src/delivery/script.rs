@@ -42,6 +42,7 @@ const RECEIVER: &[&str] = &[
     shell_library::COMMAND_FILES,
     shell_library::DISKS,
     shell_library::ENTER,
+    shell_library::LOCK_HOLDER,
     shell_library::PORTS,
     shell_library::SERVICE_DIRECTORY,
     shell_library::SQLITE,

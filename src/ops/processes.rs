@@ -146,7 +146,7 @@ pub(crate) fn probe(
     let mut script = ShellScript::default();
     script
         .set("prefix", &prefix)
-        .include(include_str!("processes.sh"));
+        .include(crate::compose::probe::PROCESSES);
     let targets: Vec<_> = machines
         .iter()
         .map(|(target, _)| Target::clone(target))

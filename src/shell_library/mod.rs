@@ -22,6 +22,7 @@ pub(crate) const TEXT_FILES: &str = include_str!("text_files.sh");
 pub(crate) const CONTAINER_KEEP: &str = include_str!("container_keep.sh");
 pub(crate) const CONTAINER_VOLUMES: &str = include_str!("container_volumes.sh");
 pub(crate) const JOURNAL: &str = include_str!("journal.sh");
+pub(crate) const LOCK_HOLDER: &str = include_str!("lock_holder.sh");
 pub(crate) const PAGE: &str = include_str!("page.sh");
 pub(crate) const PORTS: &str = include_str!("ports.sh");
 pub(crate) const REDIS_INSTANCE: &str = include_str!("redis_instance.sh");

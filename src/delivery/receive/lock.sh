@@ -3,36 +3,6 @@
 lock_number=""
 
 unusable_root() { die start - "$root cannot be used: $1" "root-io ${2-}"; }
-# Sets $start_time to the start time of process $1; fails if the process is not alive.
-read_start_time() {
-	local IFS=" " status
-	start_time=""
-	[ -r "/proc/$1/stat" ] && read -r status <"/proc/$1/stat" || return 1
-	set -- ${status##*) }
-	start_time=${20-}
-	[ "${1-Z}" != Z ]
-}
-read_boot_id() {
-	read_line /proc/sys/kernel/random/boot_id
-	boot_id=${first_line:--}
-}
-find_highest_lock() {
-	local number
-	highest_lock=0
-	list_directory "$root/lock"
-	for number in $entries; do
-		number=${number##*/}
-		case $number in *[!0-9]*) ;; *) [ "$number" -le "$highest_lock" ] || highest_lock=$number ;; esac
-	done
-}
-# Whether a live process ($holder_pid, $holder) has the lock.
-is_locked() {
-	local started="" booted=""
-	holder_pid="" holder=""
-	find_highest_lock
-	[ "$highest_lock" = 0 ] || IFS=" " read -r holder_pid started booted holder <"$root/lock/$highest_lock"
-	[ "$holder_pid" ] && [ "$booted" = "$boot_id" ] && read_start_time "$holder_pid" && [ "$start_time" = "$started" ]
-}
 claim_lock() { say "$2" >"$root/lock/new.$$" && ln "$root/lock/new.$$" "$root/lock/$1"; }
 # A step that fails is repeated in a subshell, to capture its error.
 acquire_lock() {

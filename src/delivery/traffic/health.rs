@@ -6,13 +6,13 @@ use std::time::Duration;
 use super::balancer::{BalancerAction, haproxy};
 use super::public_ports::PublicPorts;
 use super::{Operation, Results, TrafficControl, fields};
+use crate::compose::probe;
 use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::{sanitize, sanitize_finding};
 use crate::delivery::released_scripts::failed_unit;
 use crate::delivery::worker::uses_ssh;
 use crate::delivery::{Failure, StepKind, Target, container_data, failure};
 use crate::mesh::drain::Drain;
-use crate::shell_library;
 use crate::types::excerpt::{MAX_LINES, excerpt};
 use crate::types::shell::ShellScript;
 use crate::types::{Finding, FindingKind, NodeName, REMEDY_SEPARATOR, ServiceName, Severity};
@@ -114,21 +114,14 @@ impl HealthTest {
         let kept: Vec<_> = kept.map(|(_, name)| name.as_str()).collect();
         let mut script = ShellScript::default();
         script.set("kept_lists", &kept.join(" "));
-        script.include(shell_library::VOLUME_RECORD);
         if !with_image.is_empty() {
             container_data::define_in(&mut script)
                 .set("with_image", &with_image.join(" "))
                 .set("container_seconds", &CONTAINER_SECONDS.to_string())
                 .include(include_str!("containers.sh"));
         }
-        script
-            .include(shell_library::BASICS)
-            .include(shell_library::BOOT_PORTS)
-            .include(shell_library::CACHES)
-            .include(shell_library::COMMAND_FILES)
-            .include(shell_library::UNIT_STATES);
         Some(Invocation::new(
-            &script.text(include_str!("health.sh")).finish(),
+            &probe::test_health(&mut script).finish(),
             &arguments,
             Duration::from_secs(seconds),
         ))

@@ -93,7 +93,7 @@ pub(crate) fn list(
             script
                 .set("prefix", &format!("{UNIT_DIRECTORY}/{prefix}"))
                 .set("root", target.node.root.as_str())
-                .include(include_str!("../processes.sh"))
+                .include(crate::compose::probe::PROCESSES)
                 .include(include_str!("figures.sh"));
         }
         Some(Invocation::of(&script, TIMEOUT))

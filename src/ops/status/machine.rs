@@ -19,6 +19,7 @@ fn invocation(target: &Target) -> Invocation {
         .include(shell_library::BASICS)
         .include(shell_library::SERVICE_DIRECTORY)
         .include(shell_library::SYSTEM)
+        .include(crate::compose::probe::MACHINE)
         .include(include_str!("machine.sh"));
     Invocation::of(&script, TIMEOUT)
 }

@@ -9,27 +9,6 @@ PATH=${PATH:-/usr/bin:/bin}:/usr/local/sbin:/usr/sbin:/sbin
 export LC_ALL=C
 releases=$root/releases
 
-# Prints a line of `df` with the option $1 for each file system that has releases, data, images or logs.
-print_file_systems() {
-	local option="$1" path
-	set --
-	for path in / "$root" "$root/data/" /var/log /var/tmp /var/lib/postgresql /var/lib/mysql /var/lib/redis \
-		/var/lib/containers /var/lib/docker; do
-		[ ! -d "$path" ] || set -- "$@" "$path"
-	done
-	timeout 10 df -P "$option" "$@" 2>/dev/null | awk 'NR > 1 && $2 > 0 && !seen[$6]++'
-}
-# On a large disk, a small share is still plenty.
-report_disks() {
-	print_file_systems -k | awk '$4 * 10 < $2 && $4 < 5 * 1024 * 1024 {
-		printf "warning %s has only %d of %d MiB free;\t`du -xh -d 3 %s | sort -h | tail` shows the largest directories\n",
-			$6, $4 / 1024, $2 / 1024, $6
-	}'
-	print_file_systems -i | awk '$4 * 10 < $2 && $4 < 100000 {
-		printf "warning %s has only %d of %d inodes free;\t`du -x --inodes -d 3 %s | sort -n | tail` shows their users\n",
-			$6, $4, $2, $6
-	}'
-}
 # --dmesg would leave out earlier boots.
 report_oom_kills() {
 	installed journalctl || return 0
@@ -42,25 +21,6 @@ report_oom_kills() {
 		}'
 }
 
-report_builds() {
-	local path system
-	system=$(print_system)
-	list_directory "$root/current/commands"
-	for path in $entries; do
-		svc=${path##*/}
-		locate_directory "$root/current" || continue
-		read_line "$record.dependencies"
-		if [ -f "$path/dependencies.key" ] && [ "$first_line" ] && [ "${first_line%%[-_]*}" != "$system" ]; then
-			echo "unhealthy $svc its dependencies were built for ${first_line%%[-_]*}, but the machine runs $system"
-		elif ! builds_on_system "$root/current"; then
-			continue
-		elif is_built_for_other_system "$system"; then
-			echo "unhealthy $svc it was built for ${first_line:-another Python}, but the machine runs $system"
-		elif [ -f "$record.built" ] && [ ! -s "$record.built" ]; then
-			echo "unhealthy $svc its last build did not finish"
-		fi
-	done
-}
 report_needrestart() {
 	[ -f /etc/needrestart/needrestart.conf ] && [ ! -f "$needrestart_file" ] || return 0
 	list_directory "$root/current/commands"

@@ -1,6 +1,6 @@
 //! The script that protects the files which containers write outside their volumes, and their connections to other hosts.
 //!
-//! The controller sends it each time. As part of a release it would not protect the containers of earlier releases.
+//! The controller sends it each time, since the containers of earlier releases need its protection too.
 
 use crate::shell_library;
 use crate::types::shell::ShellScript;
