@@ -4,6 +4,7 @@ mod basis;
 mod couriers;
 mod in_progress;
 mod location;
+mod notify;
 mod queries;
 pub(super) mod recipients;
 mod selection;
@@ -12,7 +13,7 @@ mod stored_secrets;
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use camino::{Utf8Path, Utf8PathBuf};
 use jiff::Timestamp;
@@ -25,6 +26,7 @@ use crate::delivery::host_key_prompt::HostKeyAnswers;
 use crate::delivery::sudo::SudoPasswords;
 use crate::delivery::{Couriers, Gate};
 use crate::mesh::{self, Loaded, Recipient, SourceNeed};
+use crate::ops::notify::Activity;
 use crate::ops::sources::{DigestCache, FsSources, HashMeter};
 use crate::ops::store::{Basis, IdentityLoader};
 pub use crate::ops::store::{Reading, Writing};
@@ -67,6 +69,8 @@ pub struct Context {
     interrupted: Option<Arc<AtomicBool>>,
     /// The sends in progress, shared with the signal handler.
     pub(super) under_way: InProgress,
+    /// The subject of the message to `notify.webhook`.
+    pub(super) activity: Arc<Mutex<Activity>>,
 }
 
 /// The value of `$GRID_STORE`. An empty value counts as unset, because CI systems often export empty variables.
@@ -120,6 +124,7 @@ impl Context {
             basis: Basis::Checkout,
             shown_errors: OnceLock::new(),
             first_couriers: None,
+            activity: Arc::default(),
             interrupted: None,
             under_way: InProgress::default(),
         }

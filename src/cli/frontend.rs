@@ -23,6 +23,7 @@ use crate::ops::store::{Reading, Writing};
 use crate::push::problems::{OpenProblem, ProblemKind};
 use crate::push::{Event, Problem, PushError, PushResult};
 use crate::store::{Entry, Holder, MeshStore};
+use crate::types::sync::MutexExt as _;
 use crate::types::{FindingKind, ServiceName};
 
 const MAX_SENDER_CHARS: usize = 400;
@@ -123,7 +124,11 @@ impl Frontend for Terminal<'_> {
         loaded: &Loaded,
         recipients: &[Recipient],
     ) -> Arc<FsSources> {
-        self.context.sources_of(directory, loaded, recipients)
+        let sources = self.context.sources_of(directory, loaded, recipients);
+        if loaded.mesh.notify.is_some() {
+            self.context.activity.locked().sources = Some(sources.clone());
+        }
+        sources
     }
 
     fn entry(
@@ -136,6 +141,10 @@ impl Frontend for Terminal<'_> {
             Some(Ok(result)) => Exit::of_push(result),
             Some(Err(error)) => error.exit,
         };
+        if outcome.is_some() {
+            self.context.activity.locked().has_news |= exit != Exit::Done;
+            self.context.address_post(writing);
+        }
         self.context.entry(writing, exit)
     }
 
@@ -162,6 +171,7 @@ impl Frontend for Terminal<'_> {
     ) -> Result<PushResult, CommandError> {
         let (report, remark) = (self.context.ui.reporter(), self.context.ui.remark_printer());
         let in_progress = self.context.under_way.clone();
+        let activity = (!presentation.is_dry_run).then(|| Arc::clone(&self.context.activity));
         let print_progress = self.context.ui.progress_printer();
         let run = |print: &mut dyn FnMut(&Event), print_progress: &dyn Fn(&DataEvent)| {
             let mut advice = RolloutAdvice::default();
@@ -169,6 +179,9 @@ impl Frontend for Terminal<'_> {
                 event: &mut |event| {
                     track_sends(&in_progress, event);
                     advice.record(event);
+                    if let Some(activity) = &activity {
+                        activity.locked().record(event, phrases::failure_of);
+                    }
                     print(event);
                 },
                 note: &report,

@@ -139,13 +139,12 @@ pub fn run(mut arguments: Vec<OsString>) -> Exit {
         commands::run(&mut context, cli.command)
     });
     context.ui.hide_bars();
-    match result {
-        Ok(exit) => exit,
-        Err(error) => {
-            context.ui.error(&error);
-            error.exit
-        }
-    }
+    let exit = result.unwrap_or_else(|error| {
+        context.ui.error(&error);
+        error.exit
+    });
+    context.post_result(matches.subcommand_name().unwrap_or_default(), exit);
+    exit
 }
 
 /// The options of a command line that has a usage error.

@@ -35,12 +35,14 @@ pub(crate) mod tunnel;
 pub mod validate;
 mod variables;
 mod versions;
+mod watch;
 mod web;
 pub mod world;
 
 pub(crate) use self::application::container::limits::Limits as ContainerLimits;
 pub(crate) use self::versions::is_equivalent;
 pub(crate) use self::versions::template_inputs::{reads_removed_secret, secrets_read_by};
+pub(crate) use self::watch::urls::render_url;
 pub(crate) use self::web::home_page_script;
 pub(crate) use self::web::maintenance::depends_on_maintenance;
 pub use error::ComposeError;

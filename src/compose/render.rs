@@ -30,7 +30,7 @@ mod site;
 mod versioned;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 pub(crate) use self::connection::binding;
 use self::kept::{resolve_install_conflicts, uninstall_replaced_sites};
@@ -45,13 +45,14 @@ use super::sources::Sources;
 use super::templates::Templates;
 use super::versions::DeclaredVersions;
 use super::{ComposeError, World};
-use crate::mesh::{DeployPolicies, Mesh, Node, is_network_service};
+use crate::mesh::{DeployPolicies, Mesh, Node, is_generated_service};
 use crate::state::Release;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::{FORMAT, Manifest, ServiceManifest, SiteManifest};
 use crate::state::masks::{self, Masks};
 use crate::state::step_inputs::inherited_digest;
 use crate::state::version::Version;
+use crate::template::error::TemplateError;
 use crate::types::{AbsolutePath, Digest, NodeName, ServiceName};
 
 /// The size of the largest file whose content the store keeps.
@@ -69,12 +70,14 @@ pub struct Composition {
 /// Composes the machines of one declaration, compiling each template and reading each source once.
 #[derive(Debug)]
 pub struct Composer {
-    templates: Templates,
+    pub(super) templates: Templates,
     sources: Arc<dyn Sources>,
     pub(crate) versions: DeclaredVersions,
     renderers: VersionRenderers,
     /// Includes the policies that `follows` implies.
     pub(crate) policies: DeployPolicies,
+    /// Found once, since it takes the URLs of all machines.
+    pub(super) notify_error: OnceLock<Option<TemplateError>>,
 }
 
 impl std::fmt::Debug for dyn Sources {
@@ -95,6 +98,7 @@ impl Composer {
             versions: DeclaredVersions::new(Arc::clone(&sources)),
             renderers: VersionRenderers::default(),
             policies: leaders::policies(mesh),
+            notify_error: OnceLock::new(),
             sources,
         }
     }
@@ -326,7 +330,7 @@ impl Composer {
         Ok(release)
     }
 
-    /// Adds the firewall, the tunnel and the site daemon, which are no services of the mesh.
+    /// Adds the firewall, the tunnel, the site daemon and the watch, which are no services of the mesh.
     fn add_generated(
         &self,
         world: &World<'_>,
@@ -339,11 +343,15 @@ impl Composer {
         if let Some(tunnels) = super::tunnel::Tunnels::of(world) {
             masks.extend(tunnels.add_service(node, services, contents.as_deref_mut())?);
         }
+        let site = self
+            .site(world, node, contents.as_deref_mut())?
+            .map(|delivered| {
+                services.insert(delivered.service, delivered.manifest);
+                delivered.site
+            });
+        masks.extend(self.add_watch(world, node, services, contents)?);
         extend_generated_limits(services, world.mesh, node);
-        Ok(self.site(world, node, contents)?.map(|delivered| {
-            services.insert(delivered.service, delivered.manifest);
-            delivered.site
-        }))
+        Ok(site)
     }
 }
 
@@ -382,7 +390,7 @@ fn extend_generated_limits(
         return;
     }
     for (name, ServiceManifest { limits, .. }) in services {
-        if is_network_service(name) || mesh.route(name).is_some() {
+        if is_generated_service(name) || mesh.route(name).is_some() {
             for limit in [
                 &mut limits.test,
                 &mut limits.apply,

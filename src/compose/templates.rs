@@ -275,8 +275,10 @@ impl Templates {
         let loader = Arc::clone(&sources);
         let declared: BTreeSet<String> = mesh.templates().map(ToString::to_string).collect();
         let services = mesh.services.values().chain(restored);
+        let urls = mesh.notify.iter().flat_map(|notify| notify.templates());
         let inline: BTreeMap<String, String> = services
             .flat_map(|service| service.application.templates(&service.name))
+            .chain(urls.map(|(name, text)| (name.to_owned(), text)))
             .map(|(name, text)| (name, text.to_owned()))
             .collect();
         engine.set_loader(move |name| {

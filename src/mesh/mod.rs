@@ -30,7 +30,7 @@ pub(crate) use model::{
     Become, BecomePassword, Consumption, CourierKind, FileContent, FileDeclaration, FileMode,
     FilePath, Hold, Limits, Move, Node, Owner, Provides, Resources, SITE_SERVICE, SecretSource,
     Service, Signals, application, caches, drain, engine_option, env_text, firewall, image,
-    is_network_service, links, persist, runtime, setup, supervisor, tunnel, web,
+    is_generated_service, links, notify, persist, runtime, setup, supervisor, tunnel, web,
 };
 pub use model::{Mesh, Recipient};
 pub(crate) use name_setting::declared_name;

@@ -15,6 +15,7 @@ pub(crate) mod known_hosts;
 pub(crate) mod layout;
 pub(crate) mod lint;
 pub(crate) mod maintenance;
+pub(crate) mod notify;
 pub(crate) mod persist;
 pub(crate) mod private_sources;
 pub(crate) mod processes;

@@ -4,6 +4,7 @@ pub(crate) mod listing;
 mod servers;
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -80,6 +81,9 @@ pub(crate) struct ProcessStatus {
     pub state: ProcessState,
     /// The number of automatic restarts since the service was last applied or the machine started.
     pub restarts: u32,
+    /// The number of those restarts that ended a hang.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hangs: Option<NonZeroU32>,
     /// The last finished run of a scheduled process.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_run: Option<JobRun>,
@@ -243,7 +247,8 @@ impl Unit {
             (_, None) if is_job => return None,
             _ => ProcessState::Stopped,
         };
-        let restarts = property("service", "NRestarts").and_then(|count| count.parse().ok());
+        let count = |name| property("service", name).and_then(|count| count.parse().ok());
+        let hangs: u32 = count("Hangs").unwrap_or(0);
         let ended = property("service", "ExecMainExitTimestamp")
             .filter(|time| is_job && !["", "n/a"].contains(time));
         let last_run = ended
@@ -268,7 +273,8 @@ impl Unit {
             service: self.service,
             process: self.process,
             state,
-            restarts: restarts.unwrap_or(0),
+            restarts: hangs.saturating_add(count("NRestarts").unwrap_or(0)),
+            hangs: NonZeroU32::new(hangs),
         })
     }
 }

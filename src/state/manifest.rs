@@ -12,7 +12,8 @@ pub use super::file_list::FileEntry;
 use super::steps::{LEADER_MARKER, WEB_MARKER};
 use crate::kinds::{Endpoint, Provider, Wants};
 use crate::mesh::Owner;
-use crate::mesh::is_network_service;
+use crate::mesh::is_generated_service;
+use crate::mesh::notify::WATCH_SERVICE;
 use crate::types::{Digest, Generation, MeshName, NodeName, ServiceName};
 
 /// The manifest format that this version writes.
@@ -208,8 +209,9 @@ impl Manifest {
     /// service that waits for none of the remaining ones, so a waiting consumer always follows its provider.
     pub fn apply_order(&self) -> Vec<&ServiceName> {
         let mut left: Vec<(&ServiceName, &ServiceManifest)> = self.services.iter().collect();
-        // A port is closed before its server starts, and a route exists before its client does.
-        left.sort_by_key(|(name, _)| !is_network_service(name));
+        // A port is closed before its server starts, and a route exists before its client does. No service waits for
+        // the watch.
+        left.sort_by_key(|(name, _)| (name.as_str() == WATCH_SERVICE, !is_generated_service(name)));
         let leaders: Vec<_> = self
             .services
             .iter()

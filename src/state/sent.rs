@@ -10,7 +10,7 @@ use super::health::FailedChecks;
 use super::location::Location;
 use super::manifest::{Grant, Grants, ServiceManifest};
 use super::notes::ReleaseNotes;
-use crate::mesh::is_network_service;
+use crate::mesh::is_generated_service;
 use crate::mesh::{Mesh, Node, SITE_SERVICE};
 use crate::types::{Digest, Era, NodeName, ServiceName, Token};
 
@@ -543,10 +543,10 @@ impl Machine {
             .filter(|(name, _)| !self.forgotten.contains(*name))
     }
 
-    /// The services that may be on the machine, except the built-in `site` service, the firewall and the tunnel.
+    /// The services that may be on the machine, except the built-in `site` service and the generated ones.
     pub fn declarable(&self) -> impl Iterator<Item = &ServiceName> {
         let held = self.possible().map(|(name, _)| name);
-        held.filter(|name| name.as_str() != SITE_SERVICE && !is_network_service(name))
+        held.filter(|name| name.as_str() != SITE_SERVICE && !is_generated_service(name))
     }
 
     /// The grant lists that may be loaded for `provider`: the last acknowledged one and that of any unsettled attempt.

@@ -135,6 +135,10 @@ pub(crate) const PROCESSES_FILE: &str = "processes";
 pub(crate) const OVERLAP_SETTINGS_FILE: &str = "overlap.settings";
 /// The script that tries `image.options` on the engine.
 pub(crate) const TRIAL_FILE: &str = "trial";
+/// The request by which `grid-watch` tells whether the service's web process hangs.
+pub(crate) const HANG_TEST_FILE: &str = "hang-test";
+/// The services whose health `grid-watch` reports.
+pub(crate) const SUBJECTS_FILE: &str = "subjects";
 /// The file that lists `units`.
 pub(crate) const UNITS_FILE: &str = "units";
 /// The file that makes a send prepare the service without starting it.
@@ -171,6 +175,8 @@ impl Effect {
             | RUNTIME_INSTALLER_FILE
             | PROCESSES_FILE
             | SETTINGS_FILE
+            | HANG_TEST_FILE
+            | SUBJECTS_FILE
             | OVERLAP_SETTINGS_FILE
             | TRIAL_FILE => Self::None,
             _ if name == BALANCER_FILE

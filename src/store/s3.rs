@@ -38,6 +38,7 @@ pub(crate) use self::error::S3Error;
 use self::lock::{Lease, RootLock};
 pub(crate) use self::objects::Objects;
 use self::snapshot::Snapshot;
+pub(crate) use self::transport::Transport as HttpTransport;
 pub(crate) use self::upload::Patience;
 use super::backend::{Backend, Counters, Lock, Rewrite, Rows, Session, WriteBatch};
 use super::{Compacted, StoreError};

@@ -23,6 +23,7 @@ pub fn mesh(name: MeshName) -> Mesh {
         trims_blocks: false,
         manages_sites: false,
         encryption: Encryption::Unset,
+        notify: None,
         unnamed_environment: None,
         kept_hosts: Default::default(),
         recorded: Default::default(),

@@ -41,6 +41,7 @@ mod managed_servers;
 mod mistakes;
 mod moved_data;
 mod next_steps;
+mod notify;
 mod only_copy;
 mod operator_identity;
 mod outcome_messages;

@@ -63,6 +63,7 @@ fn build_inputs_and_the_marker_of_a_check() {
 }
 
 /// The lists of files and `applied_as` are left out, because they have the digests of generated scripts.
+/// So is `grid-watch`, which that release lacks.
 #[test]
 fn providers_and_their_consumers_in_a_manifest() {
     require!("faketime");
@@ -71,6 +72,8 @@ fn providers_and_their_consumers_in_a_manifest() {
     let manifest = fixture.bench.read("out/manifest.json");
     let files = regex::Regex::new(r#""files":\[[^\]]*\]|,"applied_as":"\w+""#).unwrap();
     let settings = files.replace_all(&manifest, "");
+    let watch = regex::Regex::new(r#""grid-watch":\{[^}]*\}\},"#).unwrap();
+    let settings = watch.replace(&settings, "");
     assert_eq!(
         Digest::of(settings.as_bytes()).to_string(),
         "793f4ac7623a6dd4182af1489d6608c613a255f6de8fe0568ad1d636e6823a20",

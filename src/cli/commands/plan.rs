@@ -14,7 +14,7 @@ use crate::cli::view::plan::PlanView;
 use crate::cli::view::{AccessView, PushSummary};
 use crate::compose::Composer;
 use crate::mesh::Mesh;
-use crate::mesh::is_network_service;
+use crate::mesh::is_generated_service;
 use crate::ops::push::{DryRun, Observer, PushRequest};
 use crate::ops::status::rollouts;
 use crate::ops::{site_service, sites};
@@ -286,7 +286,7 @@ fn steps(send: &PlannedSend, mesh: &Mesh, max_files: usize) -> Vec<String> {
         steps.extend(services.iter().map(|name| match verb {
             // The daemon's `apply` only starts it.
             "restart" if site_service::is_named(mesh, name.as_str()) => format!("apply {name}"),
-            "restart" if is_network_service(name) => format!("apply {name}"),
+            "restart" if is_generated_service(name) => format!("apply {name}"),
             "restart" => format!("restart {name} ({})", restart_reason(send, name)),
             _ => format!("{verb} {name}"),
         }));

@@ -98,7 +98,10 @@ fn row(process: &ListedProcess, now: Timestamp) -> Vec<Line> {
             Line::new().look(TextStyle::Bad, word)
         },
         cell(process.uptime_seconds.map(ago)),
-        cell(process.restarts.map(|count| count.to_string())),
+        cell(process.restarts.map(|count| match process.hangs {
+            Some(hangs) => format!("{count} ({hangs} hung)"),
+            None => count.to_string(),
+        })),
         cell(process.memory_bytes.map(bytes)),
         cell(process.cpu_milliseconds.map(cpu_time)),
         cell(last_run),

@@ -115,6 +115,7 @@ fn restore_service(
     let exit = result
         .as_ref()
         .map_or_else(|error| error.exit, |exit| *exit);
+    context.address_post(&writing);
     let entry = context.entry(&writing, exit);
     let journaled = writing.store.commit(&[Change::Journal(entry)]);
     result?;
@@ -177,6 +178,7 @@ fn restore_locked(
     if !needs_push {
         restore.observe_users(&access.couriers, context.today);
     }
+    context.record_restore(&service.name);
     match restore.run(store, arguments.force) {
         Ok(problems) => {
             let secrets = restore.changed_secrets(source, &context.identity()?);

@@ -6,7 +6,7 @@ use super::fences::fences;
 use crate::cli::output::{phrases, rollouts};
 use crate::compose::rules::services::Wait;
 use crate::delivery::StepKind;
-use crate::mesh::is_network_service;
+use crate::mesh::is_generated_service;
 use crate::mesh::{Loaded, Mesh};
 use crate::push::{Blocker, FenceOwner, Problem, Report, Verdict, unreached_balancer};
 use crate::types::{NodeName, ServiceName};
@@ -418,7 +418,7 @@ pub(crate) fn describe_fix(loaded: &Loaded, report: &Report, nodes: BTreeSet<&No
 fn declared_key<'a>(loaded: &Loaded, name: &ServiceName, step: &'a str) -> Option<&'a str> {
     let service = loaded.mesh.services.get(name)?;
     let is_declared = match step {
-        _ if service.route.is_some() || is_network_service(name) => false,
+        _ if service.route.is_some() || is_generated_service(name) => false,
         "setup" if service.setup.commands.is_empty() => {
             return (!service.setup.packages.is_empty()).then_some("packages");
         }

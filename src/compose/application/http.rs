@@ -15,6 +15,26 @@ pub(in crate::compose) struct HttpRequest<'a> {
 }
 
 impl HttpRequest<'_> {
+    fn header_lines(&self) -> Vec<String> {
+        let authority = self.url.authority();
+        let host = self.headers.get("host").unwrap_or(&authority);
+        let mut headers = vec![format!("Host: {host}")];
+        let others = self.headers.iter().filter(|(name, _)| **name != "host");
+        headers.extend(others.map(|(name, value)| format!("{name}: {value}")));
+        headers
+    }
+
+    /// The request as it is sent without TLS.
+    pub(in crate::compose) fn text(&self) -> String {
+        // HTTP/1.0 has no chunks, which could split the text.
+        let version = self.check.contains.as_ref().map_or("1.1", |_| "1.0");
+        format!(
+            "GET {} HTTP/{version}\r\n{}\r\nConnection: close\r\n\r\n",
+            self.url.path(),
+            self.header_lines().join("\r\n")
+        )
+    }
+
     /// A failure also shows the journal of `units`, a list for the shell.
     /// A service that `has_balancer` may answer 429, because the balancer's checks can use up this machine's allowance.
     pub(super) fn check(&self, units: &str, has_balancer: bool, script: &mut ShellScript) {
@@ -22,21 +42,12 @@ impl HttpRequest<'_> {
         let (authority, path) = (url.authority(), url.path());
         let scheme = if url.is_https() { "https" } else { "http" };
         let host = self.headers.get("host").unwrap_or(&authority);
-        let mut headers = vec![format!("Host: {host}")];
-        let others = self.headers.iter().filter(|(name, _)| **name != "host");
-        headers.extend(others.map(|(name, value)| format!("{name}: {value}")));
-        // HTTP/1.0 has no chunks, which could split the text.
-        let (version, amount) = match contains {
-            Some(_) => ("1.0", "-c 1048576"),
-            None => ("1.1", "-n 1"),
-        };
+        let headers = self.header_lines();
+        let amount = contains.map_or("-n 1", |_| "-c 1048576");
         let request = if url.is_https() {
             String::new()
         } else {
-            format!(
-                "GET {path} HTTP/{version}\r\n{}\r\nConnection: close\r\n\r\n",
-                headers.join("\r\n")
-            )
+            self.text()
         };
         let statuses: Vec<String> = self.check.statuses.iter().map(u16::to_string).collect();
         let accepted = if statuses.is_empty() {

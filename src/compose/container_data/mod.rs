@@ -5,9 +5,14 @@
 use crate::shell_library;
 use crate::types::shell::ShellScript;
 
-/// Sets the variable `container_script` in `script`. `actions.sh` describes its arguments.
-pub(crate) fn define_in(script: &mut ShellScript) -> &mut ShellScript {
-    let text = ShellScript::default()
+/// Sets the variable `container_script` in `outer`.
+pub(crate) fn define_in(outer: &mut ShellScript) -> &mut ShellScript {
+    outer.set("container_script", &script())
+}
+
+/// `actions.sh` describes the arguments.
+pub(super) fn script() -> String {
+    ShellScript::default()
         .line("action=$1 root=$2 service=$3 svc=$3 running=$4 repository= id=")
         .line("PATH=${PATH:-/usr/bin:/bin}:/usr/local/sbin")
         .include(shell_library::BASICS)
@@ -23,6 +28,5 @@ pub(crate) fn define_in(script: &mut ShellScript) -> &mut ShellScript {
         .include(include_str!("mount_copies.sh"))
         .include(include_str!("remaining_mounts.sh"))
         .include(include_str!("actions.sh"))
-        .with_prelude();
-    script.set("container_script", &text)
+        .with_prelude()
 }

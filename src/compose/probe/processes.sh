@@ -20,6 +20,12 @@ for file in "$prefix"*; do set -- "$@" "${file##*/}"; done
 states=$(systemctl show --property Id,Type,ActiveState,SubState,NRestarts,Result \
 	--property ExecMainStartTimestamp,ExecMainExitTimestamp "$@") || exit
 printf '%s\n' "$states"
+# grid-watch records the time of each restart of a hung process, which systemd does not count.
+for unit; do
+	[ -f "/run/$unit.hangs" ] || continue
+	awk -v unit="$unit" -v applied="$(cat "/run/${unit%.*.*}.applied" 2>/dev/null)" '
+		$1 >= applied + 0 { count++ } END { printf "\nId=%s\nHangs=%d\n", unit, count }' "/run/$unit.hangs"
+done
 for unit; do
 	timer=${prefix%/*}/${unit%.service}.timer
 	[ -f "$timer" ] || continue

@@ -18,6 +18,7 @@ use crate::compose::application::{
 };
 use crate::compose::files::Files;
 use crate::compose::serving::Serving;
+use crate::compose::watch::hang_test::hang_test;
 use crate::compose::web::WebService;
 use crate::compose::{ComposeError, World};
 use crate::kinds::Binding;
@@ -26,7 +27,7 @@ use crate::mesh::{Node, Service};
 use crate::state::steps::{BIND_ADDRESS_FILE, INDEPENDENT_FILE, OVERLAP, READY_FILE};
 use crate::state::steps::{BUILD, RELEASE, REQUIRE, SECURE, SETUP, STOP, UNITS_FILE, USER_FILE};
 use crate::state::steps::{
-    EXEC_FILE, INPUTS_FILE, OVERLAP_SETTINGS_FILE, PROCESSES_FILE, TRIAL_FILE,
+    EXEC_FILE, HANG_TEST_FILE, INPUTS_FILE, OVERLAP_SETTINGS_FILE, PROCESSES_FILE, TRIAL_FILE,
 };
 use crate::types::ServiceName;
 
@@ -143,6 +144,7 @@ impl Composer {
             (TRIAL_FILE, container.as_ref().and_then(Container::trial)),
             (OVERLAP_SETTINGS_FILE, commands.overlap_settings()),
             (EXEC_FILE, context.is_active().then(|| context.launcher())),
+            (HANG_TEST_FILE, hang_test(world.mesh, &commands)),
             (READY_FILE, commands.ready()),
             (
                 BIND_ADDRESS_FILE,

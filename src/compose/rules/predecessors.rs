@@ -9,7 +9,7 @@ use super::outline::has_revoked_account;
 use super::serving::{MARKER_PREFIX, has_acknowledged};
 use crate::compose::World;
 use crate::compose::replacements::domains::{backend_of, route_files, route_of};
-use crate::mesh::is_network_service;
+use crate::mesh::is_generated_service;
 use crate::mesh::{Move, Node, Service};
 use crate::state::manifest::ServiceManifest;
 use crate::types::{NodeName, ServiceName};
@@ -233,5 +233,5 @@ pub(crate) fn is_only_retained(world: &World<'_>, node: &NodeName) -> bool {
         && world
             .machine(node)
             .services()
-            .all(|(name, held)| is_network_service(name) || route_files(name, held).is_some())
+            .all(|(name, held)| is_generated_service(name) || route_files(name, held).is_some())
 }

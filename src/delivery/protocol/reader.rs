@@ -23,7 +23,7 @@ use crate::delivery::link::{Link, upload_framed};
 use crate::delivery::receipt::{ExactStep, FailedStep, Failure, StepKind, failure};
 use crate::delivery::redact::Secrets;
 use crate::delivery::script::{READS, READY, framed_receiver};
-use crate::mesh::is_network_service;
+use crate::mesh::is_generated_service;
 use crate::state::Release;
 use crate::state::steps::{CERTIFICATE, STOP};
 use crate::types::ServiceName;
@@ -261,7 +261,7 @@ impl<'a> MessageReader<'a> {
             })
         };
         let is_generated =
-            service.as_ref().is_some_and(is_network_service) || has_command(CERTIFICATE.name);
+            service.as_ref().is_some_and(is_generated_service) || has_command(CERTIFICATE.name);
         let hint = match removed {
             Some(service) => Some(removal_hint(service)),
             None if is_generated => {

@@ -11,6 +11,7 @@ pub(crate) mod haproxy_rules;
 pub(crate) mod image;
 pub(crate) mod links;
 mod node;
+pub(crate) mod notify;
 pub(crate) mod persist;
 pub(crate) mod policy;
 pub(super) mod provider_options;
@@ -40,7 +41,7 @@ pub(crate) use self::node::BecomePassword;
 pub use self::node::{Become, CourierKind, Hold, Node, SiteFiles};
 use self::persist::PersistentPath;
 use self::policy::DeployPolicies;
-pub(crate) use self::service::is_network_service;
+pub(crate) use self::service::is_generated_service;
 pub use self::service::{Consumption, Limits, Move, Provides, Service};
 use self::setup::Setup;
 use self::tunnel::Encryption;
@@ -82,6 +83,8 @@ pub struct Mesh {
     /// Whether `[signals]` has `managed = true`.
     pub(crate) manages_sites: bool,
     pub(crate) encryption: Encryption,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) notify: Option<notify::Notify>,
     pub(crate) unnamed_environment: Option<UnnamedEnvironment>,
     /// By provider: the host that its consumers keep while a push refuses the declared one.
     pub(crate) kept_hosts: BTreeMap<ServiceName, String>,
@@ -164,6 +167,7 @@ impl Mesh {
             trims_blocks: self.trims_blocks,
             manages_sites: self.manages_sites,
             encryption: self.encryption,
+            notify: self.notify.clone(),
             unnamed_environment: self.unnamed_environment.clone(),
             kept_hosts: self.kept_hosts.clone(),
             recorded: Recorded::default(),

@@ -13,14 +13,19 @@ use super::image::ImageSource;
 use super::persist::PersistentPath;
 use super::setup::Setup;
 use super::web::{OVERLAP_PACKAGES, Route};
-use super::{FileDeclaration, Owner, ServiceSignals, firewall, tunnel};
+use super::{FileDeclaration, Owner, ServiceSignals, firewall, notify, tunnel};
 use crate::kinds::{Connection, Endpoint, ExecOptions, Provider, Traits, Wants};
 use crate::mesh::GitignoreSource;
 use crate::types::{Command, MeshName, NodeName, ReleasePath, ScrapeUrl, ServiceName};
 
-/// Whether `name` is the service that `firewall` or `encrypt` generates.
-pub(crate) fn is_network_service(name: &ServiceName) -> bool {
-    [firewall::FIREWALL_SERVICE, tunnel::TUNNEL_SERVICE].contains(&name.as_str())
+/// Whether `name` is a service that grid adds to releases: the firewall, the tunnel or the watch.
+pub(crate) fn is_generated_service(name: &ServiceName) -> bool {
+    [
+        firewall::FIREWALL_SERVICE,
+        tunnel::TUNNEL_SERVICE,
+        notify::WATCH_SERVICE,
+    ]
+    .contains(&name.as_str())
 }
 
 /// Files and commands deployed to machines. A service can be a provider, a consumer, or both.
@@ -68,6 +73,9 @@ pub struct Service {
     pub(crate) everywhere: BTreeSet<ProcessName>,
     /// The key `private`.
     pub(crate) is_private: Option<bool>,
+    /// Whether `check.restart` is false. It is no part of a version, so that a rollback keeps it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_never_restarted: bool,
     /// The key `provides.public`.
     pub(crate) is_public: Option<bool>,
     /// Whether `provides` has the key `tls`.
@@ -146,6 +154,7 @@ impl Service {
             stopped: BTreeSet::new(),
             everywhere: BTreeSet::new(),
             is_private: None,
+            is_never_restarted: false,
             is_public: None,
             states_tls: false,
             gitignore_sources: Vec::new(),

@@ -25,6 +25,7 @@ pub(super) mod job_queues;
 pub(super) mod machine;
 pub(super) mod misplaced_keys;
 pub(super) mod names;
+pub(super) mod notify;
 mod persist;
 pub(super) mod provider_options;
 mod provider_tls;

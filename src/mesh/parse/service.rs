@@ -178,6 +178,8 @@ fn draft<'a>(
         draft.web = raw.web;
         service.test = raw.test;
 
+        service.is_never_restarted =
+            matches!(&raw.check, Some(OrTable::Table(check)) if check.restart == Some(false));
         service.check = match raw.check {
             Some(OrTable::Short(command)) => Some(command),
             _ => None,

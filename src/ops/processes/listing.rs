@@ -1,6 +1,7 @@
 //! The processes of the probe with their figures, for `grid ps`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU32;
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -46,6 +47,9 @@ pub(crate) struct ListedProcess {
     /// A daemon's automatic restarts since the service was last applied or the machine started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restarts: Option<u32>,
+    /// The number of those restarts that ended a hang.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hangs: Option<NonZeroU32>,
     /// The memory of the running process and its children, including their cached files.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory_bytes: Option<u64>,
@@ -152,7 +156,10 @@ fn listed(
         ["service", "timer"].map(|kind| shown.get(format!("{}.{kind}", unit.stem).as_str()));
     let property = |name| own?.get(name).copied();
     let (service, process) = (unit.service.clone(), unit.process.clone());
-    let (state, last_run) = match unit.status(shown) {
+    let status = unit.status(shown);
+    let (restarts, hangs) =
+        (status.as_ref()).map_or((0, None), |status| (status.restarts, status.hangs));
+    let (state, last_run) = match status {
         Some(status) => (status.state, status.last_run),
         None if is_stopped => (ProcessState::Stopped, None),
         None => return None,
@@ -173,7 +180,8 @@ fn listed(
         state,
         uptime_seconds: uptime
             .and_then(|(now, started)| now.checked_sub(started.as_second())?.try_into().ok()),
-        restarts: property("NRestarts").and_then(|count| count.parse().ok().filter(|_| is_daemon)),
+        restarts: (is_daemon && property("NRestarts").is_some()).then_some(restarts),
+        hangs,
         memory_bytes: figure("MemoryCurrent"),
         cpu_milliseconds: figure("CPUUsageNSec").map(|nanoseconds| nanoseconds / 1_000_000),
         last_run,

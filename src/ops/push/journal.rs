@@ -6,7 +6,7 @@ use camino::Utf8Path;
 
 use crate::delivery::Failure;
 use crate::delivery::released_scripts::{Admission, LogEntry};
-use crate::mesh::is_network_service;
+use crate::mesh::is_generated_service;
 use crate::mesh::tunnel::TUNNEL_SERVICE;
 use crate::ops::git;
 use crate::push::{Event, FenceOwner, Problem, Report, retained_contents};
@@ -62,7 +62,7 @@ impl PushLog {
                     _ => failure.and_then(|failure| failure.service.as_ref()),
                 };
                 if self.contacted(node) == Touch::Applied
-                    && service.is_some_and(|name| !is_network_service(name))
+                    && service.is_some_and(|name| !is_generated_service(name))
                 {
                     self.partly_sent.insert(node.clone());
                 }

@@ -9,6 +9,7 @@ use super::selection::{health_test, visits};
 use super::steps::{FinalTest, VisitWebServices, Watch};
 use crate::compose::rules::rollouts::updated;
 use crate::delivery::traffic::health::HealthTest;
+use crate::mesh::notify::WATCH_SERVICE;
 use crate::push::Named;
 use crate::push::batch::Send;
 use crate::push::planner::Planner;
@@ -134,11 +135,17 @@ impl Planner<'_> {
         let backend = mesh.route(name).map(|route| &route.service);
         let mut partners = balancer.into_iter().chain(backend);
         progress.changed.contains(name)
+            || (self.sends_notifications(name) && progress.contacted.contains(node))
             || (mesh.application(name).image.is_some() && self.options.names(node))
             // Any service's packages or files may have set a server to take the balancer's ports.
             || (backend.is_some() && progress.sent.contains(node))
             || partners
                 .any(|other| progress.changed.contains(other) || progress.contacted.contains(node))
+    }
+
+    /// Only a health test tries the URLs of the watch, so that their failure rolls nothing back.
+    fn sends_notifications(&self, name: &ServiceName) -> bool {
+        name.as_str() == WATCH_SERVICE && self.mesh.notify.is_some()
     }
 
     /// Whether the last test of the service on `node` failed or did not take place.
@@ -254,6 +261,7 @@ impl Planner<'_> {
                     || test.containers.contains(&(node.clone(), name.clone()))
                     || self.is_in_doubt(node, name)
                     || self.has_overlapped(name)
+                    || self.sends_notifications(name)
                     || !progress
                         .health
                         .checked

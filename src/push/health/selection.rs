@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::compose::World;
 use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::rules::serving::has_acknowledged;
+use crate::compose::{World, probe};
 use crate::delivery::Target;
 use crate::delivery::traffic::health::{BackendTest, HealthTest};
 use crate::delivery::traffic::visit::Visit;
@@ -94,12 +94,7 @@ pub(crate) fn health_test(
                 .machines
                 .entry(node.clone())
                 .or_insert((target, BTreeMap::new()));
-            services.insert(
-                name.clone(),
-                held.limits
-                    .check
-                    .max(held.grants.as_ref().map_or(1, |_| held.limits.load)),
-            );
+            services.insert(name.clone(), probe::timeout_seconds(held));
         }
     }
     for (name, members) in members {

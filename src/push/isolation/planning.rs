@@ -5,7 +5,8 @@ use crate::compose::is_uncertain;
 use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::schedule::{Restriction, Schedule};
 use crate::mesh::firewall::FIREWALL_SERVICE;
-use crate::mesh::is_network_service;
+use crate::mesh::is_generated_service;
+use crate::mesh::notify::WATCH_SERVICE;
 use crate::push::diff::Difference;
 use crate::push::planner::Planner;
 use crate::push::survey::Reason;
@@ -23,13 +24,13 @@ impl Planner<'_> {
         let Some(machine) = self.state.fleet.get(node) else {
             return false;
         };
-        let is_declarable = !is_network_service(service)
+        let is_declarable = !is_generated_service(service)
             && (self.is_assigned(service, node) || machine.holds(service).is_some());
         machine
             .sent
             .as_ref()
             .is_some_and(|sent| !sent.is_foreign && !sent.is_hearsay)
-            && (service.as_str() == FIREWALL_SERVICE || is_declarable)
+            && ([FIREWALL_SERVICE, WATCH_SERVICE].contains(&service.as_str()) || is_declarable)
             && self.state.schedule().restriction(service, node) != Some(&Restriction::Frozen)
             && !self.options.takes_over(node)
             && !self.state.schedule().moves_data

@@ -51,6 +51,10 @@ fn of_service(old: &Service, new: &Service) -> Vec<&'static str> {
         ("setup", old.setup.commands != new.setup.commands),
         ("listen", old.setup.listener != new.setup.listener),
         ("private", old.is_private != new.is_private),
+        (
+            "check.restart",
+            old.is_never_restarted != new.is_never_restarted,
+        ),
         ("stopped", old.stopped != new.stopped),
     ])
 }

@@ -137,6 +137,7 @@ const CHANGES: &[(&str, &str, &str, bool)] = &[
     (IMAGE, "", "check = ['true']", false),
     (PRIVATE_IMAGE, "", "check.http = 'http://127.0.0.1:8000/'", false),
     (WEB, "check.http = '/'", "check.http = '/up'", false),
+    (WEB, "check.http = '/'", "check = { http = '/', restart = false }", false),
     (RUN, "", "consumes = ['db']", true),
     (APPLY, "consumes.db.env.A = 'uri'", "consumes.db.env.B = 'uri'", true),
     (LOCK, "", "dependencies = { inputs = ['lock'], output = 'vendor', build = ['true'] }", true),

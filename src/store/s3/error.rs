@@ -74,7 +74,7 @@ impl S3Error {
 
 /// The failure of one attempt. It never contains the URL, which for STS includes the token.
 #[derive(Debug, Clone, thiserror::Error)]
-pub(super) enum Failure {
+pub(crate) enum Failure {
     #[error("HTTP {status}{}", describe(.code, .message))]
     Response {
         status: u16,

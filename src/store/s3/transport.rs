@@ -1,4 +1,4 @@
-//! The HTTP client that carries the requests of `object_store`.
+//! The HTTP client that carries the requests of `object_store`, and the message to a webhook.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -44,7 +44,7 @@ pub(super) struct ServerTimes {
 
 /// Clones share their connections.
 #[derive(Clone)]
-pub(super) struct Transport(Arc<Pools>);
+pub(crate) struct Transport(Arc<Pools>);
 
 /// The TLS clients are created on first use, because loading the system's CAs is slow.
 struct Pools {

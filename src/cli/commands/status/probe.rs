@@ -55,8 +55,10 @@ pub(super) fn describe_processes(statuses: &[ProcessStatus]) -> Option<String> {
         let text = status.last_run.iter().fold(text, |text, run| {
             format!("{text} (last run: {}, {})", run.result, run.ended)
         });
+        let hangs =
+            (status.hangs).map_or_else(String::new, |hangs| format!(", {hangs} after a hang"));
         match usize::try_from(status.restarts) {
-            Ok(restarts @ 1..) => format!("{text} ({})", count(restarts, "restart")),
+            Ok(restarts @ 1..) => format!("{text} ({}{hangs})", count(restarts, "restart")),
             _ => text,
         }
     };

@@ -339,6 +339,8 @@ pub(crate) struct HttpCheck {
     pub status: Option<At<OneOrMany<u16>>>,
     /// Text that the first MiB of the response must contain.
     pub contains: Option<At<String>>,
+    /// Whether the machine restarts a web process that has gone silent. A failing check restarts nothing. Default: true.
+    pub restart: Option<bool>,
 }
 
 /// The networks from which a PostgreSQL server accepts logins.

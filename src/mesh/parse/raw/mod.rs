@@ -35,7 +35,7 @@ pub(crate) use signals::{
 
 /// The top-level keys.
 pub(crate) const TOP: &[&str] = &[
-    "defaults", "mesh", "nodes", "secrets", "services", "signals", "tags", "vars",
+    "defaults", "mesh", "nodes", "notify", "secrets", "services", "signals", "tags", "vars",
 ];
 /// The keys of `provides` that all kinds share.
 pub(crate) const PROVIDES: &[&str] = &["as", "host", "kind", "port", "public", "via"];
@@ -67,6 +67,8 @@ pub(crate) struct Declaration {
     services: Option<BTreeMap<ServiceName, Service>>,
     /// Settings for sharing provider load between sites. If omitted, grid configures no site daemon.
     signals: Option<Signals>,
+    /// The URLs to which the machines report their faults, and the controller its pushes.
+    notify: Option<Notify>,
     /// Settings for the machines that have a tag.
     tags: Option<BTreeMap<Tag, TagSettings>>,
     /// Variables for all machines, available to templates as `vars.NAME`.
@@ -103,6 +105,17 @@ pub(crate) struct Mesh {
     pub whitespace: Option<Whitespace>,
     /// Encrypts TCP between the machines' addresses with WireGuard, except SSH. A table also turns it on.
     pub encrypt: Option<application::OrTable<bool, Encrypt>>,
+}
+
+/// The URLs for notifications. Both are templates, and may read secrets.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Notify {
+    /// Gets each message as a POST of `{"text": "…"}`, as Slack, Mattermost, Discord and ntfy take it.
+    pub webhook: Option<At<String>>,
+    /// Each machine requests this URL every five minutes, unless it has a fault that nobody was told of. It must differ
+    /// between machines.
+    pub heartbeat: Option<At<String>>,
 }
 
 /// The settings of the tunnels between machines.

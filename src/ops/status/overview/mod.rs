@@ -15,7 +15,7 @@ use super::NodeStatus;
 use super::journal::RECENT_ENTRIES;
 use crate::compose::Composer;
 use crate::mesh::firewall::FIREWALL_SERVICE;
-use crate::mesh::is_network_service;
+use crate::mesh::is_generated_service;
 use crate::mesh::{Mesh, SITE_SERVICE};
 use crate::ops::store::MAX_JOURNAL_ENTRIES;
 use crate::push::versions::Catalog;
@@ -129,7 +129,7 @@ impl Overview {
                 .is_some_and(|sent| sent.manifest.site.is_some());
             let mut services = BTreeMap::new();
             for (name, manifest) in machine.services() {
-                if is_network_service(name) || (is_site && name.as_str() == SITE_SERVICE) {
+                if is_generated_service(name) || (is_site && name.as_str() == SITE_SERVICE) {
                     services.insert(name.clone(), DeployedVersion::default());
                     continue;
                 }
