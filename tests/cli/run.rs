@@ -133,6 +133,12 @@ fn output_without_a_secret_arrives_unchanged_with_exit_0() {
     assert!(grid.status().unwrap().success());
     assert_eq!(bench.read("log"), dump);
 
+    // A whole line that ends like the start of a secret has none.
+    bench.file("dump", "in Qx7+Zk9+W\n");
+    grid.stdin(File::open(bench.path("dump")).unwrap());
+    assert!(grid.status().unwrap().success());
+    assert!(bench.read("log").contains("in Qx7+Zk9+W\n"));
+
     let own = bench.grid_reading(bench.read("tls").as_bytes(), &command);
     let redacted = pem("CERTIFICATE", "[redacted]") + &pem("X509 CRL", "[redacted]");
     assert_eq!(own.exits(4).raw(), redacted.as_bytes());

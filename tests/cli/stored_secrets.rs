@@ -145,6 +145,39 @@ fn a_new_value_in_a_file_is_refused_if_it_has_a_byte_order_mark() {
     assert_eq!(bench.read("m/current/services/app/key"), "first");
 }
 
+#[test]
+fn a_byte_order_mark_keeps_no_service_locked_out() {
+    for lines in [
+        &["rotate db/app --cut"][..],
+        &["revoke db/app", "push --keep-versions", "issue db/app"],
+    ] {
+        for push in ["--keep-versions", "--all"] {
+            let bench = bench();
+            let provider = "[services.db]\nnode = 'm'\nprovides = { kind = 'custom', port = 7000, \
+                            template = 'list', load = ['true'], check = ['true'] }";
+            let tables = format!("consumes.db.test_login = false\n{provider}\n[secrets]");
+            bench.edit("[secrets]", &tables);
+            bench.file(
+                "list",
+                "{% for a in accounts %}{{ a.password }}{% endfor %}",
+            );
+            set(&bench, "creates the identity").exits(0);
+            encrypt(&bench, "first");
+            deployed(&bench);
+            let password = || bench.read("m/current/services/app/bindings/db/password");
+            let closed = password();
+            encrypt(&bench, "\u{feff}second");
+            for line in lines {
+                let words: Vec<_> = line.split(' ').chain(["--yes"]).collect();
+                bench.grid(&words).exits(0);
+            }
+            let seen = bench.grid(&["push", push]).exits(4);
+            seen.prints("app gets it with that mark");
+            assert_ne!(password(), closed, "{lines:?} {push}");
+        }
+    }
+}
+
 /// No push of this grid deploys such a file, so a command delivers the value first.
 #[test]
 fn a_deployed_value_keeps_its_byte_order_mark() {

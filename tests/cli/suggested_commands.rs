@@ -129,7 +129,7 @@ fn a_checkout_without_a_store_says_so_and_creates_none() {
             .grid(&line.split(' ').collect::<Vec<_>>())
             .exits(2)
             .prints("this checkout has no store at ")
-            .prints("`grid store migrate URL`");
+            .prints("`store migrate URL`");
         assert!(!bench.path(".grid").exists(), "{line}");
     }
 }

@@ -171,6 +171,22 @@ fn literal_text_is_a_fault_only_if_it_names_something_declared() {
 }
 
 #[test]
+fn a_shell_is_advised_only_for_a_command_that_gets_the_variable() {
+    for (keys, remedy) in [
+        ("build = ['echo', '$JWT']", r#"'exec PROGRAM "${JWT:?}"'"#),
+        ("apply = ['echo', '--key=$JWT']", "from a `template`"),
+        (
+            "remove = ['echo', '{{ secrets.key }}']",
+            "from a `template`",
+        ),
+        ("setup = ['echo', '$JWT']", "move that work to `build`"),
+    ] {
+        let checked = with_references(keys).grid(&["check"]);
+        checked.exits(3).prints(remedy);
+    }
+}
+
+#[test]
 fn a_version_with_a_literal_reference_waits_and_a_rollback_does_not() {
     let bench = one_service(
         "env.JWT = '{{ secrets.key }}'\nbuild = ['touch', 'first']\n\

@@ -130,7 +130,8 @@ pub(super) fn report(
             Exit::Done
         }
         _ => {
-            let needs_no_code = view.changes_only_credentials(&Record::load(state)?.deployed);
+            let needs_no_code =
+                view.changes_only_credentials(&Record::load(state)?.deployed, &state.fleet);
             conclude(context, &view, missing, needs_no_code)?
         }
     };

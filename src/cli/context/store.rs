@@ -94,7 +94,7 @@ impl Context {
         Err(CommandError::usage(cause).hint(if location.is_shared() {
             "check `store` in mesh.toml and $GRID_STORE; if this mesh was never pushed, run `grid push --all`"
         } else {
-            "to share the store of the checkout that deploys this mesh, run `grid store migrate URL` there, and set \
+            "if another checkout deploys this mesh, share its store: use the command `store migrate URL` there, and set \
              `store` in [mesh] to that URL; if this mesh was never pushed, run `grid push --all`"
         }))
     }

@@ -271,13 +271,15 @@ fn break_at(
         .max(1)
 }
 
-/// Prevents breaks inside backticks if the quoted text fits in `room`, so that commands can be copied.
+/// Prevents breaks inside backticks if the quoted text fits in `room`, so that commands can be copied. A command that
+/// selects a mesh never breaks, because its first line alone would act on another.
 fn protect_commands(line: &mut [(TextStyle, char)], room: usize) {
     let quotes = line.iter().enumerate().filter(|(_, (_, c))| *c == '`');
     let quotes: Vec<usize> = quotes.map(|(at, _)| at).collect();
     for &[from, to] in quotes.as_chunks().0 {
         let command = line.get_mut(from..=to).unwrap_or_default();
-        if command.len() <= room {
+        let text: String = command.iter().map(|(_, c)| c).collect();
+        if command.len() <= room || text.contains(" --env") || text.contains(" --mesh") {
             let spaces = command.iter_mut().filter(|(_, c)| *c == ' ');
             spaces.for_each(|(_, c)| *c = NO_BREAK_SPACE);
         }
@@ -406,6 +408,13 @@ mod tests {
             `grid push atlas
             borealis`, or `a b
         ");
+    }
+
+    #[test]
+    fn a_command_is_never_separated_from_its_environment() {
+        let command = "`grid push frankfurt-1 frankfurt-2 --keep-versions --env staging`";
+        let text = Line::of(format!("run {command} to repair")).styled(Some(40));
+        assert!(text.contains(command), "{text}");
     }
 
     #[test]

@@ -434,9 +434,9 @@ impl Ui {
         timeout: std::time::Duration,
         gate: Gate,
     ) -> impl Fn(&str) -> bool + use<> {
-        let bars = Arc::clone(&self.bars);
+        let (bars, options) = (Arc::clone(&self.bars), self.mesh_options.clone());
         move |question| {
-            let text = Line::of(question)
+            let text = Line::of(options.add_to(question))
                 .plain(" [y/N]")
                 .styled(width_of(&io::stderr()));
             with_bars_suspended(&bars, || confirmation::ask(text.trim_end(), timeout, &gate))
@@ -446,7 +446,7 @@ impl Ui {
 
     /// Asks for a line of text. Returns `None` if the input ends, or nobody answers.
     pub(in crate::cli) fn ask_for_line(&self, question: &str) -> Option<String> {
-        let text = Line::of(question).styled(width_of(&io::stderr()));
+        let text = Line::of(self.mesh_options.add_to(question)).styled(width_of(&io::stderr()));
         self.is_asking.store(true, Ordering::SeqCst);
         let answer = confirmation::read_line(
             text.trim_end(),
@@ -462,7 +462,7 @@ impl Ui {
         if !self.interactive {
             return None;
         }
-        let text = Line::of(question)
+        let text = Line::of(self.mesh_options.add_to(question))
             .plain(" [y/N]")
             .styled(width_of(&io::stderr()));
         self.is_asking.store(true, Ordering::SeqCst);

@@ -5,6 +5,7 @@ mod text;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::state::deployed::Deployed;
+use crate::state::sent::{Fleet, Machine};
 use crate::types::{NodeName, SecretName, ServiceName};
 
 /// The result of a command that changes the mesh.
@@ -212,7 +213,7 @@ pub enum Changed {
 
 impl ChangeView {
     /// Whether `grid push --keep-versions` delivers all changes.
-    pub(crate) fn changes_only_credentials(&self, deployed: &Deployed) -> bool {
+    pub(crate) fn changes_only_credentials(&self, deployed: &Deployed, fleet: &Fleet) -> bool {
         let is_credential = |changed: &Changed| {
             // A consumer that has never run needs a version too.
             if let Changed::Minted {
@@ -228,7 +229,11 @@ impl ChangeView {
                 return has_run(provider) && (*by_hand || (consumes && has_run(consumer)));
             }
             if let Changed::SetSecret { secret } = changed {
-                return deployed.digests_of(secret).next().is_some();
+                // The store of 0.2.0 does not tell who reads it.
+                let has_services = |machine: &Machine| machine.services().next().is_some();
+                let is_unrecorded =
+                    deployed.instances.is_empty() && fleet.values().any(has_services);
+                return is_unrecorded || deployed.digests_of(secret).next().is_some();
             }
             matches!(
                 changed,

@@ -52,21 +52,34 @@ fn in_commands(mesh: &Mesh, service: &Service) -> BTreeSet<Found> {
         if let Some(name) = arguments.find_map(|word| named_in_expression(mesh, service, word)) {
             found.insert((
                 format!("`{key}` of {owner} refers to {name}, but commands are not rendered"),
-                "give the value a name in `env`, and run the command in a shell, like \
-                 [\"sh\", \"-c\", 'exec PROGRAM \"$NAME\"']"
-                    .to_owned(),
+                remedy(key, "NAME"),
             ));
         } else if let Some(name) = variables_in(words).find(is_set) {
             found.insert((
                 format!("`{key}` of {owner} refers to ${name}, but commands run without a shell"),
-                format!(
-                    "run it in one, like [\"sh\", \"-c\", 'exec PROGRAM \"${name}\"'], with {name} from `env` or \
-                     `consumes`"
-                ),
+                remedy(key, name),
             ));
         }
     }
     found
+}
+
+/// Only some commands get the service's variables. `:?` makes the shell fail instead of passing an empty value.
+fn remedy(key: &str, variable: &str) -> String {
+    let shell = format!(r#"["sh", "-c", 'exec PROGRAM "${{{variable}:?}}"']"#);
+    let value = match key {
+        "run" | "build" | "test" | "migrate" | "check" => {
+            format!("with {variable} from `env` or `consumes`, run it in a shell, like {shell}")
+        }
+        "dependencies" => {
+            format!("with {variable} in `dependencies.env`, run it in a shell, like {shell}")
+        }
+        "setup" => "`setup` gets no secrets or accounts, so move that work to `build`".to_owned(),
+        _ => format!(
+            "`{key}` does not get `env`, so let it read the value from a `template` in `files`"
+        ),
+    };
+    format!("{value}; to pass the text literally, move the command into a script")
 }
 
 fn in_contents(mesh: &Mesh, service: &Service) -> impl Iterator<Item = Found> {

@@ -179,7 +179,8 @@ impl<'a> Keeping<'a> {
             };
             holds.extend(marked_secrets::find(
                 secrets,
-                &state.record.deployed,
+                (&state.world(mesh), &state.record.deployed),
+                &deploy.scope,
                 Some(&composer),
             ));
             holds.extend(inherited_names::refusals(&state.world(mesh)));

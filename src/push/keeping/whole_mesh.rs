@@ -10,7 +10,6 @@ use super::refusals::{self, Effect, Refusal};
 use super::secrets::reads_unreadable_secret;
 use super::selection::with_routes;
 use super::{Checkout, Keeping, Scope, connections, frozen_versions, managed_tls, marked_secrets};
-use crate::compose::rules::services::has_revoked_account;
 use crate::compose::{is_equivalent, with_recorded};
 use crate::mesh::{CheckoutState, Mesh, Service};
 use crate::push::deployed::notes::CurrentSecrets;
@@ -103,7 +102,7 @@ pub(super) fn keep_all(
     Ok(())
 }
 
-/// Neither a recovery, nor a revoked service, nor that of a rollback waits for a secret.
+/// A recovery does not wait for a secret.
 fn of_marked_secrets(mesh: &Mesh, inputs: &Checkout<'_>, state: &StoredState<'_>) -> Vec<Refusal> {
     if inputs.deploy.recovers {
         return Vec::new();
@@ -114,18 +113,8 @@ fn of_marked_secrets(mesh: &Mesh, inputs: &Checkout<'_>, state: &StoredState<'_>
         state,
         sources: sources.as_ref(),
     };
-    let mut refusals = marked_secrets::find(secrets, &state.record.deployed, None);
-    let world = state.world(mesh);
-    refusals.retain(|refusal| {
-        let service = mesh.services.get(&refusal.service);
-        !service.is_some_and(|service| has_revoked_account(&world, service))
-    });
-    for refusal in &mut refusals {
-        if inputs.deploy.scope.rolls_back(&refusal.service) {
-            refusal.effect = Effect::Delivers;
-        }
-    }
-    refusals
+    let recorded = (&state.world(mesh), &state.record.deployed);
+    marked_secrets::find(secrets, recorded, &inputs.deploy.scope, None)
 }
 
 /// Gives `name` its declaration in the checkout, on the machines that the mesh has.

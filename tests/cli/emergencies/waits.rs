@@ -378,7 +378,7 @@ fn a_path_that_loses_the_access_rules_of_its_parent() {
     ));
     let wait = Wait {
         begin: |team| team.edit(RULE, "haproxy = []"),
-        advice: Some("http-request allow"),
+        advice: Some("make those paths public by ending that list with \"http-request allow\""),
         remedy: |team| {
             team.edit("haproxy = []", "haproxy = ['http-request allow']");
             team.push()

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use super::redactor::redact_whole_line;
 use super::{Caller, Execution, Mode, stdin};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{count, first_of};
@@ -106,7 +107,7 @@ impl<'a> EventPrinter<'a> {
         for end in memchr::memchr_iter(b'\n', lines.as_bytes()).chain([lines.len()]) {
             let line = lines.get(start..end).unwrap_or_default();
             start = end + 1;
-            let shown = self.printable(line, may_have_key);
+            let shown = self.printable(line, may_have_key, truncated);
             if is_prefixed {
                 let shown = shown.trim_end_matches(' ');
                 text.extend([
@@ -125,8 +126,12 @@ impl<'a> EventPrinter<'a> {
 
     /// `line` without secrets, private keys, and control characters other than tabs. A pipe or a file gets
     /// those of `grid run`.
-    fn printable<'l>(&mut self, line: &'l str, may_have_key: bool) -> Cow<'l, str> {
-        let redacted = self.secrets.redacted(0, line);
+    fn printable<'l>(&mut self, line: &'l str, may_have_key: bool, is_cut: bool) -> Cow<'l, str> {
+        let redacted = if self.stands_in && !is_cut {
+            redact_whole_line(&self.secrets, line)
+        } else {
+            self.secrets.redacted(0, line)
+        };
         if redacted.is_none() && !may_have_key && is_plain_ascii(line) {
             return line.into();
         }

@@ -9,6 +9,13 @@ const MAX_LINE_BYTES: usize = 16 * 1024 * 1024;
 /// Follows a line, since its end would otherwise count as the start of a cut secret.
 const UNCUT: char = '¬';
 
+/// A line that is known to be complete, without its secrets. `None` if it has none.
+pub(super) fn redact_whole_line(secrets: &Secrets, line: &str) -> Option<String> {
+    secrets.redacted(0, line)?;
+    let redacted = secrets.redacted(0, &format!("{line}{UNCUT}"))?;
+    Some(redacted.strip_suffix(UNCUT).unwrap_or(&redacted).to_owned())
+}
+
 pub(super) struct Redactor<W> {
     secrets: Secrets,
     output: W,
@@ -36,12 +43,9 @@ impl<W: Write> Redactor<W> {
         let mut bytes = Vec::with_capacity(self.pending.len());
         for chunk in self.pending.utf8_chunks() {
             for (index, line) in chunk.valid().split('\n').enumerate() {
-                let suspected = self.secrets.redacted(0, line);
-                let redacted =
-                    suspected.and_then(|_| self.secrets.redacted(0, &format!("{line}{UNCUT}")));
+                let redacted = redact_whole_line(&self.secrets, line);
                 self.has_redacted |= redacted.is_some();
-                let shown = redacted.as_deref();
-                let shown = shown.map_or(line, |text| text.strip_suffix(UNCUT).unwrap_or(text));
+                let shown = redacted.as_deref().unwrap_or(line);
                 bytes.extend((index > 0).then_some(b'\n'));
                 bytes.extend_from_slice(shown.as_bytes());
             }

@@ -132,9 +132,20 @@ fn is_scalar(word: &[u8]) -> bool {
         || str::from_utf8(word).is_ok_and(|word| word.parse::<f64>().is_ok())
 }
 
-/// An error code such as `NOPERM`, or the client's "Invalid argument(s)" for a line that it cannot split.
+/// The error code of a command with a text reply, or the client's "Invalid argument(s)" for a line that it cannot split.
 fn starts_error(word: &[u8]) -> bool {
-    word == b"Invalid" || (word.len() >= 3 && word.iter().all(u8::is_ascii_uppercase))
+    const WORDS: [&str; 9] = [
+        "Invalid",
+        "ERR",
+        "NOPERM",
+        "NOAUTH",
+        "BUSY",
+        "LOADING",
+        "MASTERDOWN",
+        "MISCONF",
+        "OOM",
+    ];
+    WORDS.iter().any(|known| known.as_bytes() == word)
 }
 
 impl<W: Write> Write for RedisReplies<W> {

@@ -384,10 +384,12 @@ fn table_of(service: &ServiceName) -> String {
 impl Failure {
     /// Names the cause of a write that has failed on a full disk. dash calls every failed write an I/O error.
     pub(super) fn on_full_disk(mut self) -> Self {
-        const OF_DASH: &str = ": I/O error";
+        let is_of_dash = |line: &&mut String| {
+            line.contains("printf: I/O error") || line.contains("echo: I/O error")
+        };
         let lines = self.output.iter_mut().chain([&mut self.cause]);
-        for line in lines.filter(|line| line.contains(OF_DASH)) {
-            *line = line.replace(OF_DASH, ": No space left on device");
+        for line in lines.filter(is_of_dash) {
+            *line = line.replace("I/O error", "No space left on device");
             self.hint = Some(FREE_SPACE.to_owned());
         }
         self
