@@ -29,7 +29,13 @@ pub(crate) fn local_paths(
         let rest = path.strip_prefix(&source.destination).ok()?;
         Some(directory.join(&source.path).join(rest))
     });
-    in_sources.chain([directory.join(path)]).collect()
+    let paths: Vec<_> = in_sources.collect();
+    // Without a source directory at or above the entry, the project's root stands for the service's.
+    if paths.is_empty() {
+        vec![directory.join(path)]
+    } else {
+        paths
+    }
 }
 
 /// The entries that declare files where the checkout has a directory. A push inspects them.

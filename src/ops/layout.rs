@@ -10,6 +10,7 @@ use crate::mesh::{Mesh, Service};
 use crate::push::retained::proven_balancers;
 use crate::state::data::Place;
 use crate::state::deployment::{DeploymentUpdate, Deployments};
+use crate::state::edits::Edit;
 use crate::store::{Change, State};
 use crate::types::{NodeName, ServiceName};
 
@@ -96,14 +97,30 @@ pub(crate) fn with_running_instances(mesh: &Mesh, state: &State, includes_retain
     running
 }
 
-/// The place of the live copy of `name`, and the other machine on which a push awaits that data.
+/// The place of the live copy of `declared`, and the other machine on which a push awaits that data.
 pub(crate) fn awaited_elsewhere<'a>(
     state: &'a State,
-    name: &str,
+    declared: &'a Service,
 ) -> Option<(&'a Place, &'a NodeName)> {
-    let copies = &state.deployments.data.services.get(name)?.copies;
-    copies.iter().find_map(|copy| {
+    let (records, name) = (&state.deployments.data, &declared.name);
+    let copies = &records.services.get(name)?.copies;
+    let recorded = copies.iter().find_map(|copy| {
         let (place, _) = copy.destination.as_ref()?;
         (place.node != copy.place.node).then_some((&copy.place, &place.node))
+    });
+    // A service that waits for its unsaved files keeps its machines, so its copy has no destination yet.
+    let is_waiting_to_leave = |node: &NodeName| {
+        let mut waits = records.edits.iter().filter(|record| record.waits());
+        waits.any(|record| matches!(&record.edit, Edit::Departure { holder, node: left } if holder == name && left == node))
+    };
+    recorded.or_else(|| {
+        let leaving = copies
+            .iter()
+            .find(|copy| is_waiting_to_leave(&copy.place.node))?;
+        let has_copy = |node: &&NodeName| copies.iter().any(|copy| copy.place.node == **node);
+        Some((
+            &leaving.place,
+            declared.nodes.iter().find(|node| !has_copy(node))?,
+        ))
     })
 }

@@ -30,6 +30,8 @@ print_deployed_paths() {
 print_cache_directories() {
 	local path caches
 	read_caches "$releases/$new" "$releases/$old"
+	# Symfony and Yii may create theirs later.
+	say "var/cache/${nl}runtime/cache/"
 	for path in $(cd "$directory" && timeout 20 find . -type d); do
 		path=${path#./}/
 		is_upload "$path" || ! { is_derived "$path" || is_cache "$path"; } || say "$path"

@@ -15,7 +15,8 @@ is_placeholder() {
 }
 # Whether the file $1 counts even if it appeared during a start. Packages and bundles have such directories too.
 is_from_visitor() {
-	case /$1 in */node_modules/* | */site-packages/* | */vendor/* | */static/* | */.next/*) return 1 ;; esac
+	case /$1 in */node_modules/* | */site-packages/* | */vendor/* | */static/*) return 1 ;; esac
+	case /$1 in */.next/* | */.output/* | */dist/* | */build/* | */out/*) return 1 ;; esac
 	is_upload "$1" && ! is_placeholder "$1"
 }
 is_incidental() {
@@ -100,12 +101,15 @@ print_stray_data() {
 	done
 	for entry in $entries; do
 		case $nl$persistent$nl in *"$nl${entry##*/}$nl"*) continue ;; esac
-		path=$(say "${entry##*/}" | sed 's,%2F,/,g; s,%25,%,g')
+		path=${entry##*/}
+		while [ "${path#*%2F}" != "$path" ]; do path=${path%%"%2F"*}/${path#*%2F}; done
+		case $path in *%*) path=$(say "$path" | sed 's,%25,%,g') ;; esac
 		for kept in $persistent; do
 			case $path/ in "$kept"/*) continue 2 ;; esac
 			case $kept in "$path"/*) continue 2 ;; esac
 		done
-		[ "$directory/$path" -ef "$entry" ] && [ "$(find -H "$entry" -type f | head -n 1)" ] || continue
+		[ "$directory/$path" -ef "$entry" ] || continue
+		[ -f "$entry" ] || [ "$(find -H "$entry" -type f | head -n 1)" ] || continue
 		if [ -d "$entry" ]; then say "$path/"; else say "$path"; fi
 	done
 }

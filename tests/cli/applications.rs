@@ -511,6 +511,19 @@ fn a_process_that_only_schedules_runs_on_one_machine_and_a_scheduling_worker_get
         ("['sh', '-c', 'exec celery worker -B']", true, true),
         ("['sh', '-c', 'supercronic tab & exec serve']", true, true),
         ("['python', 'manage.py', 'run_huey']", true, true),
+        ("['bundle', 'exec', 'clockwork', 'clock.rb']", false, false),
+        ("['python3', '-m', 'celery', 'beat']", false, false),
+        (
+            "['npx', 'concurrently', 'php artisan queue:work', 'php artisan schedule:work']",
+            true,
+            true,
+        ),
+        (
+            "['bundle', 'exec', 'sidekiq', '-q', 'clockwork']",
+            true,
+            true,
+        ),
+        ("['/opt/clockwork/bin/server']", true, true),
         (
             "{ command = ['celery', 'worker', '-B'], everywhere = false }",
             false,

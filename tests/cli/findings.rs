@@ -176,7 +176,9 @@ fn each_loss_of_data_is_a_warning_with_its_machine() {
     shell("cp -a box snapshot");
     bench.file("box/current/services/app/old/photo", "x");
     bench.edit(", 'old/'", "");
-    warns(&push(), "would lose the files in old/");
+    let refused = push();
+    let refusal = finding(&refused, "data", "would lose the files in old/");
+    assert_eq!([&refusal["severity"], &refusal["node"]], ["fault", "box"]);
     std::fs::remove_file(bench.path("box/data/app/old/photo")).unwrap();
     push();
     shell("rm -r box && mv snapshot box");

@@ -386,7 +386,7 @@ fn the_remedy_of_a_hold_names_the_environment() {
             output.contains("`grid rollback app --end --env staging`"),
             "{output}"
         );
-        assert!(!output.contains("`grid rollback"), "{output}");
+        assert!(!output.contains("--end`"), "{output}");
     }
 }
 

@@ -439,3 +439,119 @@ fn an_entry_without_its_slash_waits_unless_the_machine_has_the_directory() {
     assert!(bench.path("m/current/services/app/uploads").is_dir());
     assert_eq!(bench.read("m/current/services/app/media/a"), "media/a");
 }
+
+#[test]
+fn a_data_file_that_apply_fills_in_gets_a_rotated_secret() {
+    let bench = deployed();
+    bench.file("app/config.json", "@KEY@");
+    let fill = r#"apply = ["sh", "-c", ". ./app.env; sed -i s/@KEY@/$KEY/ config.json"]"#;
+    bench.edit(r#"apply = ["true"]"#, fill);
+    bench.edit(r#"build = ["sh", "-c", "echo $KEY >key"]"#, "");
+    push(&bench).exits(0);
+    let read = |path| bench.read(&format!("m/current/services/app/{path}"));
+    let first = read("config.json");
+    grid(&bench, "rotate --secret key --yes").exits(0);
+    push(&bench).exits(0);
+    let second = read("config.json");
+    assert!(second != first && read("app.env").contains(&second));
+}
+
+#[test]
+fn the_printed_command_completes_a_rollback_that_carried_files_break() {
+    let bench = deployed();
+    let check = "check = ['sh', '-c', 'grep -q 2 version || test ! -e state']\nlimits.check = '1s'";
+    declare(&bench, check);
+    push(&bench).exits(0);
+    release(&bench, "2").exits(0);
+    write(&bench, &["state"]);
+    let remedy = "push --keep-versions --accept-data app";
+    grid(&bench, "rollback app").exits(4).prints(remedy);
+    grid(&bench, remedy).exits(0);
+    assert_eq!(bench.read("m/current/services/app/version"), "1");
+    assert_eq!(bench.read("m/data/app/state"), "state");
+}
+
+#[test]
+fn accept_data_restores_a_delivered_file_that_the_application_has_damaged() {
+    let bench = deployed();
+    bench.file("app/settings.json", "delivered");
+    push(&bench).exits(0);
+    write(&bench, &["settings.json"]);
+    grid(&bench, "push --all --accept-data app").exits(0);
+    let path = "m/current/services/app/settings.json";
+    assert_eq!(bench.read(path), "delivered");
+    grid(&bench, "set-aside").prints("settings.json");
+}
+
+#[test]
+fn uploads_beside_a_delivered_picture_are_carried_as_one_directory() {
+    let bench = deployed();
+    bench.file("app/uploads/people/default.png", "delivered");
+    for version in ["2", "3"] {
+        release(&bench, version).exits(0);
+    }
+    let paths = ["uploads/a", "uploads/people/b"];
+    write(&bench, &paths);
+    let returns = ["revoke db/app --yes", "push --all", "issue db/app"];
+    for lines in [&["rollback app"][..], &returns] {
+        for line in lines.iter().chain(&["push --keep-versions"]) {
+            grid(&bench, line);
+        }
+        grid(&bench, "push --keep-versions m").exits(0);
+        assert!(bench.path("m/current/services/app/uploads").is_symlink());
+        let read = |path| bench.read(&format!("m/current/services/app/{path}"));
+        assert_eq!(paths.map(read), paths);
+        assert_eq!(read("uploads/people/default.png"), "delivered");
+    }
+}
+
+#[test]
+fn a_cache_that_appears_after_a_carry_does_not_outlive_its_version() {
+    let bench = deployed();
+    for version in ["2", "3"] {
+        release(&bench, version).exits(0);
+    }
+    write(&bench, &[UPLOAD]);
+    grid(&bench, "rollback app").exits(0);
+    write(&bench, &[CACHE]);
+    grid(&bench, "rollback app --to 1").exits(0);
+    let has = |path| bench.path("m/current/services/app").join(path).exists();
+    assert_eq!([UPLOAD, CACHE].map(has), [true, false]);
+}
+
+#[test]
+fn a_file_that_an_old_worker_writes_after_the_deploy_gets_a_warning() {
+    let bench = deployed();
+    let previous = fs::canonicalize(bench.path("m/current/services/app")).unwrap();
+    release(&bench, "2").exits(0);
+    std::thread::sleep(Duration::from_millis(20));
+    fs::write(previous.join("invoice"), "late").unwrap();
+    let output = ["3", "4"].map(|version| release(&bench, version).exits(0).all());
+    let warning = "app lacks invoice, which its previous version wrote after the deploy";
+    assert!(output.concat().contains(warning), "{output:?}");
+}
+
+#[test]
+fn a_restore_during_the_wait_of_a_departure_does_not_guess_its_machine() {
+    for is_lost in [false, true] {
+        let bench = deployed();
+        declare(&bench, KEPT);
+        bench.edit("consumes.db.test_login = false", "");
+        bench.edit(r#"node = "m""#, r#"node = "n""#);
+        grid(&bench, "push --all --accept-data app --accept-data db").exits(0);
+        write(&bench, &["kept/saved"]);
+        grid(&bench, "backup app app.age").exits(0);
+        write(&bench, &[UPLOAD, "kept/later"]);
+        grid(&bench, "assign app n").exits(0);
+        push(&bench).exits(4);
+        if is_lost {
+            fs::remove_dir_all(bench.path("m")).unwrap();
+            grid(&bench, "restore app app.age --yes").exits(0);
+            assert!(bench.path("n/data/app/kept/saved").exists());
+        } else {
+            let refused = grid(&bench, "restore app app.age --yes").exits(2);
+            refused.prints("pass `--node m` or `--node n`");
+            assert!(bench.path("m/current/services/app/kept/later").exists());
+        }
+    }
+}

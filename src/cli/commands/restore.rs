@@ -206,10 +206,11 @@ fn goes_to_awaited_machine(
     name: &str,
 ) -> Result<bool, CommandError> {
     let (loaded, folder) = (&writing.loaded, writing.folder.as_path());
+    let declared = loaded.declared().services.get(name);
     let (Some((live, awaited)), Some(service), Some(declared)) = (
-        awaited_elsewhere(&writing.state, name),
+        declared.and_then(|declared| awaited_elsewhere(&writing.state, declared)),
         loaded.mesh.services.get(name),
-        loaded.declared().services.get(name),
+        declared,
     ) else {
         return Ok(false);
     };

@@ -81,6 +81,13 @@ pub(crate) fn find(
         let own = without_slash
             .iter()
             .filter(|(name, _)| *name == service.name);
+        // No machine can show the directory of a service that returns.
+        let returns_with = |path: &str| {
+            let entry = record.entry(&service.name).filter(|_| running.is_none());
+            let mut deployed = entry.iter().flat_map(|entry| &entry.service.persist);
+            deployed.any(|deployed| deployed.to_string() == path)
+        };
+        let own = own.filter(|(_, path)| !returns_with(path));
         suspects.extend(own.map(|(_, path)| detector.missing_slash(service, running, path)));
         // Another service may take the name of an unassigned one.
         if running.is_none() && holder.is_none_or(|name| record.instances(name).next().is_none()) {

@@ -67,6 +67,8 @@ pub(super) enum ErrorCode {
     WrittenDatabase,
     /// A new version would lack files that the service has written outside `persist`.
     WrittenFiles,
+    /// The service has got the files that its previous directory had outside `persist`.
+    CarriedFiles,
     /// A declared owner could not be set.
     Chown,
     /// The failed command was reading a grant list back.
@@ -96,6 +98,7 @@ impl ErrorCode {
             "locked" => Self::Locked,
             "bad-current" => Self::BadCurrent,
             "written-files" => Self::WrittenFiles,
+            "carried-files" => Self::CarriedFiles,
             "written-database" => Self::WrittenDatabase,
             "chown" => Self::Chown,
             "read-back" => Self::ReadBack,

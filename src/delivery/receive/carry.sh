@@ -3,21 +3,31 @@
 # The old process writes until it stops, so neither a copy nor a hard link would be safe. The files are adopted where
 # they are, as if `persist` had them (persist.sh), and the new directory links to their entries.
 
+# The services whose new directory links to such files.
+carrying_services=""
+
 # A store that takes a machine over cannot tell a new version, and must not be refused.
 must_carry() {
 	[ "$request_take_over" = 1 ] || [ "$request_base" != "$old" ] || has "$request_same_code $request_rolled_back" "$svc"
 }
 select_stored() {
 	stored=$path
-	case $path in *[%/]*) stored=$(say "$path" | sed 's,%,%25,g; s,/,%2F,g') ;; esac
+	case $path in *%*) stored=$(say "$path" | sed 's,%,%25,g') ;; esac
+	while [ "${stored#*/}" != "$stored" ]; do stored=${stored%%/*}%2F${stored#*/}; done
 	stored=$root/data/$svc/$stored
 }
-# Whether the relative path $2 of directory $1 is a file that links to its entry, or a placeholder below such a link.
+# Whether the relative path $2 of directory $1 is a file that links to its entry, or was delivered below such a link.
 is_carried() {
 	local path="$2" stored
-	[ -L "$1/$path" ] || ! is_placeholder "$path" || path=${path%/*}
+	while [ ! -L "$1/$path" ] && [ "${path%/*}" != "$path" ] && may_be_shared "$2"; do path=${path%/*}; done
 	[ -L "$1/$path" ] && select_stored && [ "$(readlink "$1/$path")" = "$stored" ] &&
 		if [ "$path" = "$2" ]; then [ -f "$stored" ]; else [ -d "$stored" ]; fi
+}
+# Whether two versions may use one copy of the delivered file $1, such as a default picture among the uploads.
+may_be_shared() { is_placeholder "${1##*/}" || is_upload "$1"; }
+print_without_uploads() {
+	local path
+	for path in $1; do is_upload "$path" || say "$path"; done
 }
 # The user must be able to enter the directory once it is closed. An entry of `persist` may bring another owner later.
 open_data_directory() {
@@ -27,15 +37,19 @@ open_data_directory() {
 	mkdir -p "$root/data/$svc" || return 1
 	[ -z "$user" ] || { true >"$root/data/.unowned.$svc" && chown_to_user "$root/data/$svc"; }
 }
-is_common_placeholder() {
-	is_placeholder "${1##*/}" && ! is_template "$1" && is_file "$target/$1" && is_file "$directory/$1" &&
-		cmp -s "$target/$1" "$directory/$1"
+is_common() {
+	if is_directory "$target/$1"; then
+		is_upload "$1" && is_directory "$directory/$1" && each_child is_common "$1/"
+	else
+		may_be_shared "$1" && ! is_template "$1" && is_file "$target/$1" && is_file "$directory/$1" &&
+			cmp -s "$target/$1" "$directory/$1"
+	fi
 }
 # Whether $path is a directory in $target that has nothing to add to the running version's, and may become a link.
 is_vacant() {
 	local top="$target"
 	case $new_directories in *"${tab}services/$svc/$path$nl"* | *"${tab}services/$svc/$path/"*) return 1 ;; esac
-	! is_live "$target" && is_directory "$target/$path" && each_child is_common_placeholder "$path/"
+	! is_live "$target" && is_directory "$target/$path" && each_child is_common "$path/"
 }
 link_carried_path() {
 	! is_vacant || (enter "$target" "$path" && rm -rf -- "./$name") || return 1
@@ -66,14 +80,15 @@ carry_file() {
 }
 # Carries the path $1, which has an entry already. If $target delivers files there, the others join them one by one.
 carry_entry() {
-	local path="${1%/}" stored file directory="$directory" unshared=""
+	local path="${1%/}" stored file home directory="$directory" unshared=""
 	select_stored
+	home=$(readlink "$stored") && home=$root/${home#../../} && home=${home%"/$path"} && is_adopted_in "$home" &&
+		directory=$home || home=""
 	if [ "$target/$path" -ef "$stored" ] || ! is_directory "$target/$path" || is_vacant; then
 		link_carried_path && carried=$carried$path$nl
 		return
 	fi
-	directory=$(readlink "$stored") && directory=$root/${directory#../../} && directory=${directory%"/$path"} &&
-		is_adopted_in "$directory" || return 1
+	[ "$home" ] || return 1
 	for file in $(print_tree "$stored"); do exists "$target/$path${file#.}" || carry_file "$path${file#.}"; done
 }
 # Carries $databases and $files from the selected directory. Code, caches and copies of old secrets stay behind.
@@ -81,19 +96,20 @@ carry_unsaved() {
 	local file outdated unshared
 	[ "$databases$files" ] || return 0
 	outdated=$(cut -b3- "$scratch/outdated.$svc")
-	unshared=$outdated$nl$(print_deployed_paths "$releases/$old"; print_cache_directories)
+	unshared=$outdated$nl$(print_without_uploads "$(print_deployed_paths "$releases/$old")"; print_cache_directories)
 	for file in $databases $files; do
 		{ has_line "$outdated" "$file" && ! has_line "$databases" "$file"; } || carry_file "$file" || :
 	done
 }
 report_carried() {
-	[ -z "$carried" ] ||
-		note "the new directory of $svc links to the files that it has written: $(name_files 3 $carried)" || :
+	[ "$carried" ] || return 0
+	carrying_services="$carrying_services $svc"
+	note "the new directory of $svc links to the files that it has written: $(name_files 3 $carried)" || :
 }
 # A failure leaves the file to be set aside, since nothing may stop a rotation or a rollback.
 carry_files() {
 	local databases files strays target stray carried=""
-	locate_directory "$releases/$new" && target=$directory || return 0
+	! has "$request_accepted" "$svc" && locate_directory "$releases/$new" && target=$directory || return 0
 	if has "$changes" new; then
 		carry_kept_files
 	elif must_carry && select_replaced_directory; then
@@ -123,6 +139,7 @@ keep_unsaved() {
 	local file entry path stored deployed fixed adopted="" kept=""
 	deployed=$(print_deployed_paths "$releases/$old")
 	fixed=$(print_fixed_paths "$releases/$old")
+	deployed=$(print_without_uploads "$deployed")
 	# This records every file as deployed, and skips the adopted ones.
 	set_aside_written "$releases/$old/sums"
 	for file in $databases $files; do
@@ -152,7 +169,7 @@ keep_files_of_removed_services() {
 }
 carry_kept_files() {
 	local kept caches persistent unshared=""
-	[ -f "$root/data/.carried.$svc" ] && ! has "$request_accepted" "$svc" && open_data_directory || return 0
+	[ -f "$root/data/.carried.$svc" ] && open_data_directory || return 0
 	read_caches "$releases/$new"
 	persistent=$(each_persistent "$releases/$new" print_persistent)
 	# shellcheck disable=SC2013 # IFS is a newline

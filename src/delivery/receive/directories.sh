@@ -140,7 +140,7 @@ reuse_directory() {
 	local path source="$staging"
 	select_directory "$releases/$new"
 	if ! is_twin "$releases/$new"; then
-		set_aside_written "" && true >"$record.state" || return 1
+		set_aside_written "" previous && true >"$record.state" || return 1
 		drifted_services="$drifted_services $svc" fresh_services="$fresh_services $svc"
 	fi
 	stop_skipping || return 1

@@ -11,6 +11,9 @@ is_live_data() {
 	if is_sqlite "$1/$3"; then
 		(locate_directory "$1" && is_written_database "$relative" "$2/sums")
 	else
-		is_rewritable_data "$relative" && ! is_within_cache "$relative" && [ "$(print_modified "$1" "$2/sums" "$3")" ]
+		! has "${request_accepted-}" "$svc" && is_rewritable_data "$relative" && ! is_within_cache "$relative" &&
+			[ "$(print_modified "$1" "$2/sums" "$3")" ] && ! (locate_directory "$1" && is_start_output "$relative")
 	fi
 }
+# Such a file may have a secret that `apply` has filled in, and must start from the delivered text after a rotation.
+is_start_output() { ! is_from_visitor "$1" && has_line "$(print_start_files "$1"; print_command_files)" "$1"; }

@@ -79,6 +79,7 @@ report_failure() {
 	local IFS=" " code
 	case $failure_codes in *exit-*) ! { true >"$scratch/program" && chmod 700 "$scratch/program" && [ ! -x "$scratch/program" ]; } || say "code noexec" ;; esac
 	case $failure_codes in *exit-*) ! has_run_out_of_memory || say "code out-of-memory" ;; esac
+	! has "$carrying_services" "$failure_service" || say "code carried-files"
 	for code in $failure_codes; do say "code $code"; done
 	say "fail ${failure_step:-start} $failure_service $failure_text"
 }

@@ -40,7 +40,7 @@ delete_directory() {
 		! is_in_use || { remove_stale_secrets; return 0; }
 		read_line "$record.state"
 		select_sums
-		[ "$first_line" = new ] || set_aside_written "$sums" || return 1
+		[ "$first_line" = new ] || set_aside_written "$sums" "$first_line" || return 1
 		# An interrupted deletion must not leave a directory that looks reusable.
 		[ ! -s "$record.built" ] || has_built_trash=1
 		for suffix in built state dependencies runtime; do [ ! -s "$record.$suffix" ] || true >"$record.$suffix"; done

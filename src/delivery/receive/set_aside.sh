@@ -17,7 +17,6 @@ report_set_aside() {
 	[ -d "$root/set-aside" ] || return 0
 	if [ -s "$root/set-aside/.unreported" ]; then
 		for line in $(head -n 100 "$root/set-aside/.unreported"); do
-			# Up to 0.2.0, warnings waited here too.
 			case $line in
 			"warning "*) line=${line#* } && warn "${line%% *}" "${line#* }" ;;
 			*) note "$line" ;;
@@ -99,7 +98,16 @@ set_aside_new_caches() {
 	[ -z "$files" ] || set_aside_files "$files" "$releases/$old/sums" ||
 		warn "$svc" "failed to set aside its new caches, such as $(name_files 3 $files)" || :
 }
-# Sets aside the files that were written in the selected directory. $1 is its sums file, if any.
+# An old worker or a job may write after its directory was replaced, which is too late for a refusal or a carry.
+warn_of_late_files() {
+	local path late text
+	late=$(for path in $1; do is_incidental "$path" || say "$path"; done)
+	[ "$late" ] || return 0
+	text="$svc lacks $(name_files 3 $late), which its previous version wrote after the deploy;$tab"
+	say "warning $svc ${text}copy them back from $aside, and add their directory to \`persist\`" \
+		>>"$root/set-aside/.unreported" || :
+}
+# Sets aside the files that were written in the selected directory. $1 is its sums file, if any, and $2 its state.
 set_aside_written() {
 	local listing files
 	announce tidy - 300
@@ -112,6 +120,7 @@ set_aside_written() {
 		warn "$svc" "kept $directory, because its files $(name_files 3 $files) could not be set aside"
 		return 1
 	}
+	[ "${2-}" != previous ] || warn_of_late_files "$files"
 	# The next pass has no checksums, and must not name a file again.
 	mv -T "$record.next" "$record.time" && record_files
 	return 0

@@ -79,9 +79,41 @@ impl Process {
         self.schedule.is_none()
             && self.socket.is_none()
             && is_scheduler(&command)
+            && starts_scheduler_itself(self.command.words())
             && !words_of(&command).iter().any(is_worker)
             && !starts_several
     }
+}
+
+/// Whether the scheduler is the command's program, and not a part of an argument or of a path.
+fn starts_scheduler_itself(words: &[String]) -> bool {
+    const WRAPPERS: [&str; 12] = [
+        "-m",
+        "artisan",
+        "bundle",
+        "django-admin",
+        "env",
+        "exec",
+        "manage.py",
+        "php",
+        "pipenv",
+        "poetry",
+        "run",
+        "uv",
+    ];
+    let words: Vec<_> = match words {
+        [_, option, script, ..]
+            if option.starts_with('-') && option.ends_with('c') && script.contains(' ') =>
+        {
+            let last = script.rsplit("&&").next().unwrap_or_default();
+            last.split_whitespace().collect()
+        }
+        _ => words.iter().map(String::as_str).collect(),
+    };
+    let commands = words.into_iter().filter(|word| !word.contains('='));
+    let mut names = commands.filter_map(|word| word.rsplit('/').next());
+    let program = names.find(|name| !WRAPPERS.contains(name) && !name.starts_with("python"));
+    program.is_some_and(|name| ["celery", "taskiq"].contains(&name) || is_scheduler(name))
 }
 
 fn words_of(command: &str) -> Vec<&str> {

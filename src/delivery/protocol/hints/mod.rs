@@ -57,6 +57,15 @@ pub(super) fn failure_hint(
             "put one of those lines in {}, or push with `--accept-data {service}`, which sets the files aside once",
             table_of(service)
         )),
+        Some(service)
+            if codes.contains(&ErrorCode::CarriedFiles)
+                && matches!(step, StepKind::Apply | StepKind::Check) =>
+        {
+            Some(format!(
+                "{service} has got the files that it had written outside `persist`; if this version cannot read them, \
+             `grid push --keep-versions --accept-data {service}` starts it without them"
+            ))
+        }
         Some(service) if step.runs_what_is_declared() => {
             command_hint(provider, DeployStep::named(name)?, service, codes, output)
         }
