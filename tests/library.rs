@@ -238,7 +238,8 @@ fn push_with_own_ports_applies_the_declared_settings() {
     );
     assert!(bench.path("a/current/services/app/media").is_symlink());
     assert_eq!(bench.read("b/current/services/app/greeting"), "hello");
-    assert_eq!(bench.read("log"), "migrated\n");
+    // Each machine has persistent files of its own.
+    assert_eq!(bench.read("log"), "migrated\nmigrated\n");
 }
 
 #[test]

@@ -14,10 +14,10 @@ use crate::compose::templates::Templates;
 use crate::compose::{render_url, with_recorded};
 use crate::delivery::Failure;
 use crate::mesh::is_generated_service;
-use crate::mesh::notify::WEBHOOK;
+use crate::mesh::notify::{Notify, WEBHOOK};
 use crate::provision::secrets;
 use crate::push::{Event, Problem};
-use crate::store::HttpTransport;
+use crate::store::{HttpFailure, HttpTransport};
 use crate::types::ServiceName;
 use crate::types::runtime::block_on;
 
@@ -61,7 +61,12 @@ impl Activity {
         let templates = Templates::new(mesh, with_recorded(mesh, sources));
         let values = secrets::current(mesh, &writing.state.provisions.secrets);
         let url = render_url(&templates, (mesh, node), WEBHOOK, values);
-        self.url = Some(url.map_err(|error| error.to_string()));
+        // The client's errors would quote a login in the URL, or a value that is no URL.
+        let url = url.map_err(|error| error.to_string()).and_then(|url| {
+            Notify::check_url(&url)?;
+            Ok(url)
+        });
+        self.url = Some(url);
         self.heading = match &writing.git {
             Some(git) => format!("{} at {}: {author}", mesh.title(), git.commit.short()),
             None => format!("{}: {author}", mesh.title()),
@@ -97,5 +102,9 @@ fn send(url: &str, text: &str) -> Result<(), String> {
     let exchange = async { tokio::time::timeout(TIMEOUT, transport.send(request)).await };
     let answer = block_on(exchange).map_err(|error| error.to_string())?;
     let answer = answer.map_err(|_| format!("no answer within {} s", TIMEOUT.as_secs()))?;
-    answer.map(drop).map_err(|failure| failure.to_string())
+    answer.map(drop).map_err(|failure| match failure {
+        // The server's message may repeat the URL.
+        HttpFailure::Response { status, .. } => format!("HTTP {status}"),
+        other => other.to_string(),
+    })
 }

@@ -59,7 +59,7 @@ pub use random::SystemRandom;
 pub(crate) use record::access::AddedRecipient;
 pub(crate) use record::checkout::{CheckoutRecord, FileVersion, FileVersions};
 pub(crate) use record::owner::StoreOwner;
-pub(crate) use s3::{HttpTransport, Objects, Patience, S3Error, StoredObject};
+pub(crate) use s3::{HttpFailure, HttpTransport, Objects, Patience, S3Error, StoredObject};
 pub use sled::directory::StoreDir;
 pub(crate) use sled::lock::Unlocked;
 pub use sled::lock::{LockError, MeshLock};

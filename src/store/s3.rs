@@ -34,6 +34,7 @@ use std::sync::{Arc, Mutex};
 pub(super) use self::client::Client;
 use self::commit::Commit;
 pub(crate) use self::download::StoredObject;
+pub(crate) use self::error::Failure as HttpFailure;
 pub(crate) use self::error::S3Error;
 use self::lock::{Lease, RootLock};
 pub(crate) use self::objects::Objects;

@@ -66,7 +66,8 @@ fn each_machine_and_environment_needs_its_own_heartbeat() {
         let bench = declare(&format!(
             "[notify]\nheartbeat = 'https://beat.example/{path}'"
         ));
-        bench.grid(&["check"]).exits(0);
+        let notes = bench.grid(&["check"]).exits(0).all();
+        assert!(!notes.contains("notify."), "{notes}");
         let check = ["--env", "staging", "check"];
         bench.file("env/staging.toml", "mesh.name = 'staging'");
         bench.grid(&check).exits(3).prints("inherits");
@@ -85,4 +86,22 @@ fn a_secret_that_is_no_url_is_refused_without_its_value() {
     assert_ne!(result.code(), 0);
     let text = result.prints("invalid URL").all();
     assert!(!text.contains("ping-of-box"), "{text}");
+}
+
+#[test]
+fn the_controller_neither_uses_nor_prints_an_invalid_webhook() {
+    let bench = crate::support::one_service("env.A = '1'");
+    bench.grid(&["push", "m"]).exits(0);
+    let notify = "[secrets]\nchat.env = 'CHAT'\n[notify]\nwebhook = '{{ secrets.chat }}'";
+    bench.file(
+        "mesh.toml",
+        &format!("{}\n{notify}", bench.read("mesh.toml")),
+    );
+    for value in ["http://bot:T0K3N@127.0.0.1:1/x", "T0K3N"] {
+        let seen = bench.grid_with(("CHAT", value), &["push", "m"]).exits(4);
+        let output = seen
+            .prints("failed to post to `notify.webhook`: invalid URL")
+            .all();
+        assert!(!output.contains("T0K3N"), "{output}");
+    }
 }

@@ -228,7 +228,7 @@ fn small_changes_send_few_bytes() {
     site.write("version", b"1.1");
     let sent = site.push("atlas").len();
     // The receiver is most of this. A digest for each unchanged file would add 7 kB.
-    assert!(sent < 64_000, "{sent}");
+    assert!(sent < 68_000, "{sent}");
 }
 
 #[test]

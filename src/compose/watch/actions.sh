@@ -6,9 +6,11 @@ units=/etc/systemd/system
 timers="hangs 30 30"
 [ ! -f "${0%/*}/subjects" ] || timers="$timers${nl}report 60 300"
 
+description="Description=grid's watch of $node (%i)"
+
 can_run() { [ -d /run/systemd/system ] && [ "$(id -u)" = 0 ]; }
 print_service_unit() {
-	printf '%s\n' "[Unit]" "Description=grid's watch (%i)" StartLimitIntervalSec=0 "[Service]" Type=oneshot \
+	printf '%s\n' "[Unit]" "$description" StartLimitIntervalSec=0 "[Service]" Type=oneshot \
 		"ExecStart=-/bin/sh $program %i" TimeoutStartSec=3h \
 		LogLevelMax=notice SyslogLevel=notice SyslogIdentifier=grid-watch
 }
@@ -33,7 +35,19 @@ remove_timers() {
 		rm -f "$units/$timer" "$units/timers.target.wants/$timer"
 	done
 }
+# The watch in a former root of this machine would restart its processes by outdated settings.
+remove_former_watches() (
+	list_directory "$units"
+	for path in $entries; do
+		case ${path##*/} in "grid-watch.${key%.*}."*@.service) ;; *) continue ;; esac
+		grep -qxF "$description" "$path" || continue
+		name=${path##*/} && name=${name%@*}
+		remove_timers
+		rm -f "$path"
+	done
+)
 install_units() {
+	remove_former_watches
 	remove_timers
 	write_file "$units/$name@.service" "$(print_service_unit)"
 	set --
@@ -58,7 +72,7 @@ test_watch() {
 	has_units || fail "its timers are not running;$tab\`grid push $node\` starts them"
 	[ -z "$tests_webhook" ] || require_tested webhook post "this is a test. Faults will be reported here."
 	require_tested heartbeat request_url heartbeat
-	[ -z "$(find "$state/outbox" -type f -mmin +10 2>/dev/null)" ] ||
+	[ ! -f "$own/webhook" ] || [ -z "$(find "$state/outbox" -type f -mmin +10 2>/dev/null)" ] ||
 		say "grid-warning: a message has waited for ten minutes;$tab\`journalctl -t grid-watch\` has the cause"
 }
 # A send repairs the units instead of failing.
@@ -74,6 +88,6 @@ install_units) install_units; exit ;;
 apply | check | remove) "$1" ;;
 hangs) mkdir -p "$state" && test_services ;;
 silent-*) follow_silence "${1#silent-}" ;;
-report) mkdir -p "$state" && TMPDIR=$state && export TMPDIR && report ;;
+report) mkdir -p "$state" && report ;;
 esac
 exit 0

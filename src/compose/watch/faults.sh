@@ -21,7 +21,13 @@ run_probe() {
 		has_line "$held" "$service" || has "$first_line" "$service" || [ ! -d "$commands/$service" ] ||
 			set -- "$@" "$subject"
 	done
-	GRID_RELEASE=$root/current timeout 1800 sh "$own/health" "" "$@"
+	# A check must find the environment of a login, as in the probe.
+	(
+		umask 022
+		unset LC_ALL
+		export HOME="${HOME:-/root}" USER=root LOGNAME=root GRID_RELEASE="$root/current"
+		exec timeout 1800 sh "$own/health" "" "$@"
+	)
 	timeout 60 sh "$own/processes" "/etc/systemd/system/grid.${key%.*}."
 } 2>/dev/null </dev/null
 classify() {
@@ -56,6 +62,8 @@ classify() {
 select_faults() {
 	for line in $findings; do
 		case $line in *" is unhealthy") has_line "$suspects$nl$open" "$line" || continue ;; esac
+		# Another machine of the mesh may have jobs on this host.
+		case $line in *" the job "*) [ -d "$commands/${line%% *}" ] || continue ;; esac
 		has_line "$held" "${line%% *}" || say "$line"
 	done
 	for line in $open; do

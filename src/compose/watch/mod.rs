@@ -93,10 +93,12 @@ impl Composer {
             let file = key.trim_start_matches("notify.");
             let marker = format!("{file}.{}", Digest::of(text.as_bytes()).short());
             let values = secrets::current(mesh, &world.provisions.secrets);
-            match render_url(templates, (mesh, node), key, values) {
+            let url = render_url(templates, (mesh, node), key, values).and_then(|url| {
+                Notify::check_url(&url).map_err(|cause| TemplateError::new(key, None, cause))?;
+                Ok(url)
+            });
+            match url {
                 Ok(url) => {
-                    Notify::check_url(&url)
-                        .map_err(|cause| failed(TemplateError::new(key, None, cause)))?;
                     files.command(file, &format!("url = \"{}\"\n", *url))?;
                     files.mask_last(|| None);
                 }

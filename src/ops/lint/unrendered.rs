@@ -48,7 +48,8 @@ fn search(mesh: &Mesh, value: &Value, path: &[&str], found: &mut BTreeSet<String
                 "test" | "apply" | "check" | "remove" | "setup" | "build" | "dependencies" | "run"
                 | "env" | "provides",
             ]
-            | ["services", _, "files", "content" | "link"],
+            | ["services", _, "files", "content" | "link"]
+            | ["notify", _],
         ) => return,
         (Value::Table(table), _) => {
             return table.iter().for_each(|(key, value)| {

@@ -135,7 +135,9 @@ impl Planner<'_> {
         let backend = mesh.route(name).map(|route| &route.service);
         let mut partners = balancer.into_iter().chain(backend);
         progress.changed.contains(name)
-            || (self.sends_notifications(name) && progress.contacted.contains(node))
+            || (self.sends_notifications(name)
+                && progress.contacted.contains(node)
+                && !self.inputs.deploy.works_from_record())
             || (mesh.application(name).image.is_some() && self.options.names(node))
             // Any service's packages or files may have set a server to take the balancer's ports.
             || (backend.is_some() && progress.sent.contains(node))

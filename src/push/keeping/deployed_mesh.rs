@@ -243,7 +243,12 @@ fn take_settings(service: &mut Service, declared: &Service, state: &State, deplo
         service.stopped.extend(declared.stopped.iter().cloned());
         if deploy.checkout == CheckoutState::Current {
             service.is_private = declared.is_private;
+            service.is_never_restarted = declared.is_never_restarted;
         }
+    }
+    // A rollback may be the first push to bring the watch.
+    if deploy.scope.restarted().is_none() {
+        service.is_never_restarted |= declared.is_never_restarted;
     }
     let is_managed = !service.setup.installs_server && service.application.run.is_empty();
     if deploy.takes_network()

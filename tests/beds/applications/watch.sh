@@ -37,6 +37,7 @@ node = "back"
 consumes = ["cache"]
 persist = ["uploads/"]
 env.VERSION = "1"
+check = ["sh", "-c", "[ \\"\$HOME\\" ] && su nobody -s /bin/sh -c 'rm \$(mktemp)'"]
 apply = ["sh", "-c", "while [ -e /var/lib/slow-apply ]; do touch /var/lib/applying; sleep 0.2; done"]
 run.main = ["sh", "-c", "echo failed at \$REDIS_URL; [ ! -e /var/lib/crash ] && exec sleep infinity"]
 run.nightly = { command = ["sh", "-c", "echo failed at \$REDIS_URL; [ ! -e /var/lib/fail ]"], schedule = "yearly" }
@@ -118,6 +119,7 @@ says 'failed to post to `notify.webhook`: HTTP 404'
 says "guest sends no notifications"
 silent "$CHAT"
 grid 4 push back
+grid 0 push back --keep-versions
 export CHAT=token-5be0d417
 grid 0 push --behind
 expect "$before" invocations '*.service'
@@ -211,6 +213,7 @@ posts_are 'shop: .* ran `grid push` for worker: succeeded\.' \
   'shop: .* ran `grid push` for cache, worker: succeeded\.'
 (unset CHAT && grid 0 rollback worker --yes)
 says 'failed to post to `notify.webhook`'
+CHAT="no URL" grid 0 push back --keep-versions
 at box grep -q "$CHAT" /srv/back/current/commands/grid-watch/webhook
 grid 0 rollback worker --end
 grid 0 push back
@@ -295,9 +298,24 @@ at box systemctl is-active --quiet "$timer"
 seen "no message has a secret or a program's output"
 ! cut -d' ' -f2- "$B/all-posts" | grep -E "$CHAT|redis://|failed at" || fail "a message has leaked"
 
+seen "a machine reports no job of its neighbour on the host, and a new root takes the watch over"
+at box touch /var/lib/fail
+grid 4 run worker nightly
+watch front report
+posts_are
+at box sh -c "cd /etc/systemd/system && cp grid-watch.shop.$(key front)@.service grid-watch.shop.0@.service &&
+  cp $timer grid-watch.shop.0.hangs.timer && systemctl stop $timer"
+at box rm /var/lib/fail
+grid 0 run worker nightly
+grid 0 push front
+expect "" at box find /etc/systemd/system -name 'grid-watch.shop.0[.@]*'
+
 seen "the watch leaves with its last reason"
-sed -i '/^\[notify\]/,$d; /^check.restart/d; s/^check.http = .*/&\ncheck.restart = false/' "$MESH/mesh.toml"
+sed -i '/^check.restart/d; s/^check.http = .*/&\ncheck.restart = false/' "$MESH/mesh.toml"
 before=$(invocations '*.service')
+grid 0 push --keep-versions
+expect "" at box find /srv/front/current/commands/ -name hang-test
+sed -i '/^\[notify\]/,$d' "$MESH/mesh.toml"
 grid 0 push --behind
 expect "$before" invocations '*.service'
 expect "" at box find /etc/systemd/system /run/grid-watch \
