@@ -552,6 +552,9 @@ fn a_restore_during_the_wait_of_a_departure_does_not_guess_its_machine() {
             let refused = grid(&bench, "restore app app.age --yes").exits(2);
             refused.prints("pass `--node m` or `--node n`");
             assert!(bench.path("m/current/services/app/kept/later").exists());
+            grid(&bench, "restore app app.age --node n --yes").exits(0);
         }
+        push(&bench).exits(0);
+        assert!(bench.path("n/current/services/app/kept/saved").exists());
     }
 }

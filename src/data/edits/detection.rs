@@ -299,9 +299,21 @@ impl Detector<'_> {
         };
         let places = self.directories(service, holder).into_iter();
         places
-            .filter(|place| !stays(&place.node))
+            .filter(|place| !stays(&place.node) && !self.is_restored_elsewhere(holder, &place.node))
             .map(suspect)
             .collect()
+    }
+
+    /// Whether a restore has taken the live copy from `node` to a machine that waits for the service. A recovery must
+    /// not wait, and the unsaved files stay on `node`.
+    fn is_restored_elsewhere(&self, holder: &ServiceName, node: &NodeName) -> bool {
+        let Some(data) = self.state.deployments.data.services.get(holder) else {
+            return false;
+        };
+        let mut nodes = data.copies.iter().map(|copy| &copy.place.node);
+        let is_held =
+            |node: &NodeName| instances(&self.state.fleet, holder).any(|(other, _)| other == node);
+        nodes.clone().all(|other| other != node) && nodes.any(|other| !is_held(other))
     }
 
     fn missing_slash(
