@@ -30,6 +30,7 @@ round 0
     load the image of built (skipped if the machine has it)
     load the image of model (skipped if the machine has it)
     load the image of named (skipped if the machine has it)
+    start grid-watch
     restart shop-web (new settings)
 request the home page of shop on box
 dry run: 1 machine to send, 0 failed, 0 already current

@@ -29,26 +29,26 @@ has_units() {
 			systemctl is-active --quiet "$timer" || return 1
 	done
 }
-remove_timers() {
-	for timer in "$name.hangs.timer" "$name.report.timer"; do
+remove_timers() { # WATCH
+	for timer in "$1.hangs.timer" "$1.report.timer"; do
 		[ ! -f "$units/$timer" ] || timeout 10 systemctl stop "$timer"
 		rm -f "$units/$timer" "$units/timers.target.wants/$timer"
 	done
 }
 # The watch in a former root of this machine would restart its processes by outdated settings.
-remove_former_watches() (
+remove_former_watches() {
 	list_directory "$units"
 	for path in $entries; do
 		case ${path##*/} in "grid-watch.${key%.*}."*@.service) ;; *) continue ;; esac
 		grep -qxF "$description" "$path" || continue
-		name=${path##*/} && name=${name%@*}
-		remove_timers
+		former=${path##*/}
+		remove_timers "${former%@*}"
 		rm -f "$path"
 	done
-)
+}
 install_units() {
 	remove_former_watches
-	remove_timers
+	remove_timers "$name"
 	write_file "$units/$name@.service" "$(print_service_unit)"
 	set --
 	for line in $timers; do
@@ -79,7 +79,7 @@ test_watch() {
 check() { if [ "${GRID_READ_ONLY-}" ]; then test_watch; elif can_run && ! has_units; then apply; fi; }
 remove() {
 	can_run || return 0
-	remove_timers
+	remove_timers "$name"
 	rm -rf "$units/$name@.service" "$state" "$root/setup/.grid-watch.webhook" "$root/setup/.grid-watch.heartbeat"
 }
 
