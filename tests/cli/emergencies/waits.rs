@@ -132,6 +132,25 @@ fn a_persistent_directory_without_its_slash() {
 }
 
 #[test]
+fn a_secret_that_a_command_would_get_as_literal_text() {
+    require!("git");
+    let wait = Wait {
+        begin: |team| team.add_to_app("env.PAY = '{{ secrets.pay }}'\ntest = ['test', '$PAY']"),
+        advice: Some(r#"["sh", "-c", 'exec PROGRAM "${PAY:?}"']"#),
+        remedy: |team| {
+            team.edit(
+                "['test', '$PAY']",
+                r#"["sh", "-c", 'exec test "${PAY:?}"']"#,
+            );
+            team.push()
+        },
+        is_sampled: true,
+        ..Wait::default()
+    };
+    play(&Team::new(), FULL, &wait);
+}
+
+#[test]
 fn a_second_machine_that_would_split_the_uploads() {
     require!("git", "root");
     let team = with_web();
