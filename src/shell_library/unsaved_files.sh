@@ -117,7 +117,9 @@ print_stray_data() {
 print_outside_persist() {
 	local path persistent
 	persistent=$(each_persistent "$releases/$new" print_persistent)
-	for path in $1; do is_within "$persistent" "$path" || is_within "$persistent" "${path%-wal}" || say "$path"; done
+	for path in $1; do
+		is_within "$persistent" "${path#./}" || is_within "$persistent" "${path%-wal}" || say "$path"
+	done
 }
 # Sets $databases, $files and $strays, the paths that lead into data/.
 find_unsaved() {

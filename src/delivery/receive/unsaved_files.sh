@@ -92,6 +92,8 @@ end_start() {
 		list_directory "$directory"
 		[ -z "$entries" ] || record_start_output "$root/run/started.apply.$svc" "$previous"
 	fi
+	# The files that this start has renewed need a record, since the new time ends their exemption.
+	is_first_start "$1" || expect_output "$1"
 	[ ! -s "$record.output" ] || true >"$record.watched" || :
 	accept_output "$1"
 }

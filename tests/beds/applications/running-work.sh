@@ -340,12 +340,13 @@ says "tasks.beat runs only on added, which is on hold"
 edit /^hold/d
 seen "it stayed single in a rollback to before that key, and its machine on hold was a warning"
 
+for name in added box; do at "$name" install /dev/stdin /srv/celery <<<$'#!/bin/sh\nexec sleep infinity'; done
 # Without the key, this is the state that an earlier release of grid has left.
 cat >>"$MESH/mesh.toml" <<END
 [services.cron]
 nodes = ["added", "box"]
 run.idle = ["sleep", "infinity"]
-run.beat = { command = ["sh", "-c", "exec sleep infinity", "celery", "beat"], everywhere = true }
+run.beat = { command = ["/srv/celery", "beat"], everywhere = true }
 END
 grid 0 push --behind
 idle=$(unit cron.idle InvocationID)
