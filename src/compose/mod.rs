@@ -6,6 +6,7 @@ mod application;
 mod authorities;
 mod chunk_lists;
 pub(crate) mod container_data;
+pub(crate) mod data_scripts;
 pub mod environment;
 mod error;
 mod files;

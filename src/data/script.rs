@@ -10,13 +10,13 @@ use super::consumers::web_unit;
 use super::series::{self, Splitter};
 use super::streams::QueuedInput;
 use super::{DataError, Result};
+use crate::compose::data_scripts;
 use crate::delivery::invocation::ScriptExit;
 use crate::delivery::{Couriers, Secrets, Target, container_data};
 use crate::kinds::{Endpoint, Owner, Provider, data_argument};
 use crate::mesh::application::unit_prefix;
 use crate::mesh::{FileContent, FilePath};
 use crate::mesh::{Mesh, Node, SecretSource};
-use crate::shell_library;
 use crate::state::data::{Item, Place};
 use crate::state::persist;
 use crate::types::ServiceName;
@@ -80,9 +80,8 @@ impl<'a> ActionScript<'a> {
             .set("copy", call.copy.name())
             .set("tag", call.tag)
             .set("is_forced", flag(request.is_forced))
-            .set("store", &request.store.to_string())
-            .include(shell_library::STOPS)
-            .include(include_str!("machine.sh"));
+            .set("store", &request.store.to_string());
+        data_scripts::start(&mut body);
         let first_line = match &call.place.server {
             // Input that a script leaves unread would end its session.
             _ if matches!(
@@ -104,9 +103,7 @@ impl<'a> ActionScript<'a> {
                 settings
                     .set("web_unit", &web_unit.unwrap_or_default())
                     .set("prefix", &unit_prefix(&request.mesh.name, service));
-                container_data::define_in(&mut body)
-                    .include(shell_library::BASICS)
-                    .include(include_str!("processes.sh"));
+                data_scripts::add_processes(&mut body);
                 Vec::new()
             }
             _ if matches!(
@@ -115,11 +112,7 @@ impl<'a> ActionScript<'a> {
             ) =>
             {
                 add_review_settings(&mut settings, request, service);
-                container_data::define_in(&mut body);
-                for fragment in shell_library::FILE_REVIEW {
-                    body.include(fragment);
-                }
-                body.include(include_str!("unsaved_files.sh"));
+                data_scripts::add_review(&mut body);
                 Vec::new()
             }
             Some(server) => {
@@ -310,9 +303,8 @@ fn add_server_actions(
         .set("engine", &engine)
         .set("loads_in_place", flag(traits.loads_dumps_in_place))
         .set("shuts_by_list", flag(traits.shuts_by_list))
-        .set("installs_locales", flag(installs_locales))
-        .include(include_str!("locales.sh"))
-        .include(include_str!("server.sh"));
+        .set("installs_locales", flag(installs_locales));
+    data_scripts::add_server(script);
     Ok(())
 }
 
@@ -368,21 +360,6 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
         .set("owner", owner.map_or("", |owner| owner.as_str()))
         .set("parent", request.call.parent.unwrap_or_default())
         .set("subpath", request.call.subpath.unwrap_or_default())
-        .set("excluded", &request.call.excluded.join("\n"))
-        .include(shell_library::BASICS)
-        .include(shell_library::CACHES)
-        .include(shell_library::ENTER)
-        .include(shell_library::VOLUME_RECORD)
-        .include(include_str!("files/paths.sh"))
-        .include(include_str!("files/volumes.sh"))
-        .include(include_str!("files/sqlite.sh"))
-        .include(include_str!("files/tar.sh"))
-        .include(include_str!("files/reread.sh"))
-        .include(include_str!("files/dump.sh"))
-        .include(include_str!("files/load.sh"))
-        .include(include_str!("files/merge.sh"))
-        .include(include_str!("files/own_files.sh"))
-        .include(include_str!("files/switch.sh"))
-        .include(include_str!("files/widened.sh"))
-        .include(include_str!("files/actions.sh"));
+        .set("excluded", &request.call.excluded.join("\n"));
+    data_scripts::add_files(script);
 }

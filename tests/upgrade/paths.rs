@@ -60,7 +60,7 @@ fn only_a_file_from_after_the_recorded_start_is_unsaved() {
 fn the_worker_that_a_restore_stopped_is_started() {
     let script = r#"service=worker tag=$(cat $root/setup/.worker.stopped)
         touch $root/grid.bed.worker.main.service
-        . <(sed "s,/etc/systemd/system,$root," $src/data/processes.sh)
+        . <(sed "s,/etc/systemd/system,$root," $src/compose/data_scripts/processes.sh)
         sleep() { :; }; are_steady() { :; }
         systemctl() { if [ $1 = is-active ]; then echo inactive; else echo "$@"; fi; }
         has_tag $running && resume_running"#;

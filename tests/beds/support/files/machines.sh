@@ -103,8 +103,9 @@ is_tidy() {
 }
 
 # Runs one action of the machine's script without a controller, for all paths or for one.
-(cd "$REPOSITORY/src" && cat shell_library/{prelude,stops}.sh data/machine.sh shell_library/{basics,enter,volume_record}.sh \
-  data/files/{paths,volumes,sqlite,tar,reread,dump,load,switch,widened,actions}.sh) | sed 's/^\t*//' >"$B/script"
+(cd "$REPOSITORY/src" && cat shell_library/{prelude,stops}.sh compose/data_scripts/machine.sh \
+  shell_library/{basics,enter,volume_record}.sh \
+  compose/data_scripts/files/{paths,volumes,sqlite,tar,reread,dump,load,switch,widened,actions}.sh) | sed 's/^\t*//' >"$B/script"
 act() { # ACTION [PATH]
   local action=$1 path kind items="" token
   shift
