@@ -42,6 +42,32 @@ fn a_file_that_is_rewritten_once_is_read_again() {
 }
 
 #[test]
+fn files_that_only_grow_share_one_pause() {
+    let mut bench = with_data("");
+    let (start, pauses) = ("a".repeat(BYTES / 2), bench.path("pauses"));
+    let files = ["a", "b c", "d\ne", "f"].map(|name| format!("{MEDIA}/{name}.jsonl"));
+    files.iter().for_each(|file| bench.file(file, &start));
+    let (block, pauses) = (bench.path("block").display().to_string(), pauses.display());
+    let script = format!(
+        r#"case $PWD:$1 in */app/media:-c*) ;; *) exec "$real" "$@" ;; esac
+"$real" "$@" | while dd bs=512 count=200 iflag=fullblock of={block} 2>/dev/null && [ -s {block} ]; do
+cat {block}; for file in *.jsonl; do printf b >>"$file"; done; done"#
+    );
+    wrap(&mut bench, "tar", &script);
+    let script =
+        format!(r#"case $PWD in */app/media) echo "$1" >>{pauses} ;; esac; exec "$real" "$@""#);
+    wrap(&mut bench, "sleep", &script);
+    bench.grid(&["backup", "app", "app.age"]).exits(0);
+    assert_eq!(bench.read("pauses"), "1\n");
+    files.iter().for_each(|file| bench.file(file, "later"));
+    bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+    for file in &files {
+        let restored = bench.read(file);
+        assert!(restored.len() > start.len() && restored.trim_end_matches('b') == start);
+    }
+}
+
+#[test]
 fn a_file_that_keeps_changing_exits_4_and_leaves_the_backup_complete() {
     let mut bench = with_data("");
     bench.grid(&["backup", "--all", "safe"]).exits(0);

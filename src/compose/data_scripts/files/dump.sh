@@ -108,7 +108,7 @@ dump_path() {
 	case $messages in
 	*"No such file"* | *"File removed before"* | *"File shrank by"*) note "warning: $path changed while it was read" ;;
 	esac
-	[ -f "$paused" ] || each_name reread_file "$(list_changed_files "$messages")" || return
+	[ -f "$paused" ] || reread_files "$(list_changed_files "$messages")" || return
 	end_archive || return
 	if [ "$kind" = directory ] && ! { locate && [ "$real" -ef . ]; }; then
 		report_problem "the directory $path was replaced while it was read, so its copy may lack files"

@@ -23,12 +23,14 @@ list_changed_files() {
 list_hard_links() { has_gnu_tar || [ "$kind" = file ] || find . -type f -links +1 2>/dev/null; }
 print_other_name() { [ "$1" != file ] || [ "$2" = "$changed" ] || [ ! "$2" -ef "$changed" ] || echo "$2"; }
 
-print_start_digest() { head -c "$size" $open_file | sha256sum; }
+print_start_digest() { head -c "${1:-$size}" $open_file | sha256sum; }
 has_only_grown() {
 	local earlier="$last_size"
 	last_size=$(stat -Lc %s $open_file) && [ "$last_size" -ge "$earlier" ] && [ "$(print_start_digest)" = "$digest" ]
 } 2>/dev/null
 is_being_written() { [ $(($(date +%s) - $(stat -Lc %Z $open_file))) -lt 2 ]; }
+# Whether the file still starts with the bytes that it had before the shared pause.
+has_outlasted_pause() { [ "$seen_size" -gt 0 ] && [ "$(print_start_digest "$seen_size")" = "$seen_digest" ]; } 2>/dev/null
 # Without GNU tar the file may be new, and so may its directories.
 list_changed_file() {
 	local name="$changed"
@@ -42,17 +44,37 @@ reread_once() {
 	size=$(stat -Lc %s $open_file 2>/dev/null) || return
 	[ "$size" -gt $page_bytes ] || [ "$size" != "${last_size:-$size}" ] || is_small=1
 	last_size=$size digest=$(print_start_digest 2>/dev/null)
-	[ "$is_small" ] || ! is_being_written 2>/dev/null || sleep 1
+	[ "$is_small" ] || ! is_being_written 2>/dev/null || has_outlasted_pause || sleep 1
 	has_only_grown || return
 	write_checked write_members list_changed_file
 	[ -z "$messages" ] || case $messages in *"File shrank by"*) return 1 ;; esac
 	has_only_grown && { [ -z "$is_small" ] || [ "$last_size" = "$size" ]; }
 }
-reread_file() (
-	changed=$1 last_size="" attempts=0 own_links=1 other_names=""
+# Enters the directory from which the name $1 was read, and sets $own_links.
+enter_source_of() {
+	own_links=1
+	if [ "$overlay" ] && [ -f "$overlay/$1" ]; then cd "$overlay" && own_links=2; fi
+}
+print_open_state() {
+	local size
+	size=$(stat -Lc %s $open_file) || return
+	if is_being_written; then echo busy; else echo quiet; fi
+	echo "$size" && print_start_digest
+}
+# Prints an entry with the lines STATE, SIZE, DIGEST and NAME.
+observe_file() (
 	# A log only grows, and may be large. SQLite rebuilds its shared memory.
 	case $1 in *.log | *-shm) exit 0 ;; esac
-	if [ "$overlay" ] && [ -f "$overlay/$1" ]; then cd "$overlay" && own_links=2 || exit; fi
+	state=$({ enter_source_of "$1" && is_file "$1" && print_open_state 9<"$1"; } 2>/dev/null) || state=quiet${nl}0$nl-
+	print_name "$state$nl$1"
+)
+# Takes an entry of observe_file.
+reread_file() (
+	rest=${1#*"$nl"} && seen_size=${rest%%"$nl"*}
+	rest=${rest#*"$nl"} && seen_digest=${rest%%"$nl"*}
+	set -- "${rest#*"$nl"}"
+	changed=$1 last_size="" attempts=0 other_names=""
+	enter_source_of "$1" || exit
 	is_file "$1" && links=$(stat -c %h "$1" 2>/dev/null) || exit 0
 	if [ "$links" -gt $own_links ] || has_line "$hard_links" "$1"; then
 		# A new or removed hard link also counts as a change.
@@ -68,3 +90,10 @@ reread_file() (
 	# backup.rs knows this text.
 	! is_file "$1" || report_problem "a file kept changing while it was read: $(shown "$1")"
 )
+# Rereads the list of names $1. One pause serves all files that only grow.
+reread_files() {
+	local observed
+	observed=$(each_name observe_file "$1")
+	case $nl$observed in *"${nl}busy"*) sleep 1 ;; esac
+	each_name reread_file "$observed"
+}
