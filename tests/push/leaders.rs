@@ -342,3 +342,44 @@ fn several_services_roll_back_together_or_not_at_all() {
     assert_eq!(builds(&bench), "11 11");
     assert_eq!(file(&bench, "web1", "web/setting"), "b");
 }
+
+/// `web`, and three workers with rollouts on a machine each. The one that has a file `broken-NAME` fails.
+fn with_three_workers(keys_of_last: &str) -> Bench {
+    let bench = declared("");
+    let mut text = bench.read("mesh.toml");
+    text.truncate(text.find("[services.worker]").unwrap());
+    let directory = bench.mesh.display();
+    for name in ["x", "y", "z"] {
+        text += &format!(
+            "[nodes.{name}]\nroot = 'machines/{name}'\n[services.{name}]\nnode = '{name}'\nrollout.waves = [1]\n\
+             files = [{{ path = 'build', source = 'build' }}]\n\
+             apply = ['sh', '-c', '! test -e {directory}/broken-{name} || grep -q 1 build']\n"
+        );
+    }
+    bench.file("mesh.toml", &(text + keys_of_last));
+    push(&bench).exits(0);
+    build(&bench, 2);
+    bench
+}
+
+#[test]
+fn rollouts_go_together_once_a_service_has_succeeded_with_their_source() {
+    for (keys_of_last, expected) in [
+        ("", &["web1", "web2", "x y z"][..]),
+        ("migrate = ['true']", &["web1", "web2", "z", "x y"]),
+    ] {
+        let bench = with_three_workers(keys_of_last);
+        let seen = bench.grid(&["push", "--behind", "--json"]).exits(0);
+        assert_eq!(rounds(&seen), expected);
+    }
+}
+
+#[test]
+fn the_first_rollout_of_a_source_goes_alone_also_without_a_migration() {
+    let bench = with_three_workers("");
+    bench.edit("source = \"build\"", "content = 'own'");
+    bench.file("broken-x", "");
+    push(&bench).exits(4);
+    let builds = ["x", "y", "z"].map(|name| file(&bench, name, &format!("{name}/build")));
+    assert_eq!(builds.concat(), "111");
+}

@@ -1,7 +1,8 @@
 //! Rule 7, leaders: holds a service at its version until the version of another service has succeeded.
 //!
 //! A service is held while one that it `follows` is unfinished, halted or rolled back. It is also held while its target
-//! shares a changed source or template with such a version.
+//! shares a changed source or template with such a version. Once a service has succeeded with that change, the rollouts
+//! of the others wait only for a migration or a failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -169,7 +170,7 @@ fn hold_shared_changes(
     };
     let versions: Vec<_> = world.mesh.services.values().map(target).collect();
     let mut members: Vec<_> = (world.mesh.services.keys().zip(&versions))
-        .map(|(name, version)| Member::new(name, version.as_ref()))
+        .map(|(name, version)| Member::new(name, version.as_ref(), goals))
         .collect();
     let positions: BTreeMap<_, _> = world.mesh.services.keys().zip(0..).collect();
     let mut order = Order::new(world, &positions);
@@ -183,13 +184,18 @@ fn hold_shared_changes(
         let sharers = sharers
             .entry(changed)
             .or_insert_with(|| find_sharers(world, &members, changed));
-        for (index, shared) in sharers.iter().filter(|(index, _)| *index != position) {
-            let Some(member) = members.get_mut(*index) else {
+        let declared = goals.get(*leader).map(|goal| &goal.declared.definition);
+        let is_only_unfinished = *state == LeaderState::Unfinished
+            && declared.is_some_and(|definition| definition.migrate.is_none());
+        for sharer in sharers.iter().filter(|sharer| sharer.position != position) {
+            let (index, shared) = (sharer.position, &sharer.new_paths);
+            let Some(member) = members.get_mut(index) else {
                 continue;
             };
             member.shares_change = true;
-            if !shared.is_empty() && !awaited.contains(*index) {
-                order.add(*index, position, &awaited);
+            let goes_along = is_only_unfinished && sharer.is_proven && member.has_rollout;
+            if !shared.is_empty() && !goes_along && !awaited.contains(index) {
+                order.add(index, position, &awaited);
                 member.held.get_or_insert_with(|| Held {
                     leader: ServiceName::clone(leader),
                     state: *state,
@@ -214,38 +220,49 @@ struct Member<'a> {
     /// `None` if its sources are unreadable.
     target: Option<&'a Arc<Version>>,
     delivered: Inputs<'a>,
+    has_rollout: bool,
     shares_change: bool,
     held: Option<Held>,
 }
 
 impl<'a> Member<'a> {
-    fn new(name: &'a ServiceName, target: Option<&'a Arc<Version>>) -> Self {
+    fn new(name: &'a ServiceName, target: Option<&'a Arc<Version>>, goals: &Goals) -> Self {
         Self {
             name,
             target,
             delivered: target.map(|target| inputs(target)).unwrap_or_default(),
+            has_rollout: goals.get(name).and_then(Goal::rollout).is_some(),
             shares_change: false,
             held: None,
         }
     }
 }
 
-/// The positions of the members that deliver a `changed` input, each with the paths of those that are new to it too.
-fn find_sharers(
-    world: &World<'_>,
-    members: &[Member<'_>],
-    changed: &Inputs<'_>,
-) -> Vec<(usize, BTreeSet<Utf8PathBuf>)> {
-    let sharer = |(position, member): (usize, &Member<'_>)| {
+/// A member that delivers some of a leader's changed inputs.
+struct Sharer {
+    position: usize,
+    /// The paths of those that are new to it too.
+    new_paths: BTreeSet<Utf8PathBuf>,
+    /// Whether other members have succeeded with all of these.
+    is_proven: bool,
+}
+
+fn find_sharers(world: &World<'_>, members: &[Member<'_>], changed: &Inputs<'_>) -> Vec<Sharer> {
+    let (mut found, mut proven) = (Vec::new(), Inputs::new());
+    for (position, member) in members.iter().enumerate() {
         let common = &member.delivered & changed;
-        if common.is_empty() {
-            return None;
+        if !common.is_empty() {
+            let stable = stable_inputs(world, member.name);
+            proven.extend(common.intersection(&stable).copied());
+            found.push((position, &common - &stable));
         }
-        let new = &common - &stable_inputs(world, member.name);
-        let paths = new.iter().map(|(_, path)| path.to_path_buf());
-        Some((position, paths.collect()))
+    }
+    let sharer = |(position, new): (usize, Inputs<'_>)| Sharer {
+        position,
+        new_paths: new.iter().map(|(_, path)| path.to_path_buf()).collect(),
+        is_proven: new.is_subset(&proven),
     };
-    members.iter().enumerate().filter_map(sharer).collect()
+    found.into_iter().map(sharer).collect()
 }
 
 pub(crate) fn inputs(version: &Version) -> Inputs<'_> {

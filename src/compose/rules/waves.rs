@@ -2,22 +2,26 @@
 //!
 //! The wave follows from the number of machines that have the target, so an interrupted rollout resumes where it was.
 
+use std::collections::BTreeMap;
 use std::iter;
 
 use jiff::civil::Date;
 
 use super::migrations::{is_due, starts_without_data};
 use super::rollouts::{Goals, identify, select, updated};
-use super::services::outline;
+use super::services::{Outline, outline};
 use crate::compose::World;
 use crate::compose::schedule::Wave;
 use crate::mesh::Service;
 use crate::types::NodeName;
 
+/// The outlines of the machines in one world. All services of a machine share its own.
+pub(crate) type Outlines = BTreeMap<NodeName, Outline>;
+
 /// Up to `count` waves of `service`, from the open one on. Machines that wait or are on hold are passed over, and named
 /// ones come first. The schedule of `world` must have no waves.
 pub(crate) fn next_waves(
-    world: &World<'_>,
+    (world, outlines): (&World<'_>, &mut Outlines),
     goals: &Goals,
     service: &Service,
     is_named: impl Fn(&NodeName) -> bool,
@@ -49,7 +53,8 @@ pub(crate) fn next_waves(
     });
     let has_own_migration = |node: &&NodeName| is_due(world, goal, service, node);
     let is_ready = |node: &&NodeName| {
-        let outline = outline(world, goals, node);
+        let known = outlines.entry(NodeName::clone(node));
+        let outline = known.or_insert_with(|| outline(world, goals, node));
         !outline.waits.contains_key(name) && !outline.revoked.contains(name)
     };
     let mut ready = pending.into_iter().filter(is_ready).peekable();

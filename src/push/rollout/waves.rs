@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::compose::World;
 use crate::compose::rules::rollouts::select;
 use crate::compose::rules::services::has_revoked_account;
-use crate::compose::rules::waves::next_waves;
+use crate::compose::rules::waves::{Outlines, next_waves};
 use crate::compose::schedule::{RestartWave, Schedule, Wave};
 use crate::push::batch::Deferral;
 use crate::push::planner::Planner;
@@ -16,8 +16,11 @@ impl Planner<'_> {
     /// `schedule` must have no waves.
     pub fn version_waves(&self, schedule: &Schedule) -> BTreeMap<ServiceName, Wave> {
         let world = self.state.world(self.mesh).with_schedule(schedule);
-        let wave =
-            |name: &ServiceName| Some((name.clone(), self.next_waves(&world, name, 1).pop()?));
+        let mut outlines = Outlines::new();
+        let wave = |name: &ServiceName| {
+            let mut waves = self.next_waves((&world, &mut outlines), name, 1);
+            Some((name.clone(), waves.pop()?))
+        };
         self.composer
             .goals(&world)
             .keys()
@@ -32,15 +35,17 @@ impl Planner<'_> {
             restarts: BTreeMap::new(),
             ..self.state.schedule().clone()
         };
-        let waves = self.next_waves(
-            &self.state.world(self.mesh).with_schedule(&closed),
-            name,
-            count,
-        );
+        let world = self.state.world(self.mesh).with_schedule(&closed);
+        let waves = self.next_waves((&world, &mut Outlines::new()), name, count);
         waves.into_iter().map(|wave| wave.nodes).collect()
     }
 
-    fn next_waves(&self, world: &World<'_>, name: &ServiceName, count: usize) -> Vec<Wave> {
+    fn next_waves(
+        &self,
+        (world, outlines): (&World<'_>, &mut Outlines),
+        name: &ServiceName,
+        count: usize,
+    ) -> Vec<Wave> {
         let (goals, is_named) = (self.composer.goals(world), |node: &NodeName| {
             self.options.names(node)
         });
@@ -48,7 +53,14 @@ impl Planner<'_> {
         service
             .filter(|_| !self.inputs.keeping.holds_version(name))
             .and_then(|service| {
-                next_waves(world, goals, service, is_named, self.options.today, count)
+                next_waves(
+                    (world, outlines),
+                    goals,
+                    service,
+                    is_named,
+                    self.options.today,
+                    count,
+                )
             })
             .unwrap_or_default()
     }
