@@ -191,6 +191,11 @@ impl<'a> Inputs<'a> {
         self.deploy.scope.restarted().is_none() || self.options.names(node)
     }
 
+    /// Whether `node` is named for its own sake, so that the push tests all of it.
+    pub fn inspects(&self, node: &NodeName) -> bool {
+        self.options.names(node) && !self.deploy.scope.has_subjects()
+    }
+
     pub fn target(&self, node: &NodeName) -> Option<Target> {
         Some(Target::new(self.mesh, self.mesh.nodes.get(node)?))
     }

@@ -91,3 +91,42 @@ fn a_service_without_processes_has_nothing_to_restart_and_no_logs() {
         .exits(2)
         .prints("did you mean app?");
 }
+
+#[test]
+fn a_restart_and_a_rollback_check_only_their_own_service_in_one_send() {
+    let bench = one_service("");
+    let directory = bench.mesh.display();
+    let keys = |name: &str| {
+        format!(
+            "apply = ['true']\nlimits.check = '1s'\nfiles = [{{ path = 'version', content = '1' }}]\n\
+             check = ['sh', '-c', 'echo {name} >>{directory}/checks; test ! -e {directory}/broken']\n"
+        )
+    };
+    let services = format!(
+        "{}[services.other]\nnode = 'm'\n{}",
+        keys("app"),
+        keys("other")
+    );
+    bench.file("mesh.toml", &(bench.read("mesh.toml") + &services));
+    for version in ["'2'", "'3'", "'4'"] {
+        let text = bench.read("mesh.toml");
+        let (before, after) = text.split_once("content = ").unwrap();
+        bench.file(
+            "mesh.toml",
+            &format!("{before}content = {version}{}", &after[3..]),
+        );
+        bench.grid(&["push", "m"]).exits(0);
+    }
+    for command in ["restart", "rollback"] {
+        bench.file("checks", "");
+        let sends = bench.read("m/log").lines().count();
+        bench.grid(&[command, "app"]).exits(0);
+        assert_eq!(bench.read("checks"), "app\n", "{command}");
+        assert_eq!(bench.read("m/log").lines().count(), sends + 1, "{command}");
+    }
+    assert_eq!(bench.read("m/current/services/app/version"), "3");
+    bench.file("broken", "");
+    for command in ["rollback", "restart"] {
+        bench.grid(&[command, "app"]).exits(4);
+    }
+}

@@ -251,14 +251,16 @@ pub(super) fn warnings(
 }
 
 /// The machines on which a push also verifies the files of unchanged services: those named, and those whose last
-/// verification failed. `grid maintenance` concerns no other service's files.
+/// verification failed. `grid maintenance`, a restart and a rollback concern no other service's files.
 fn fully_verified(named: &Named, scope: &Scope, fleet: &Fleet) -> BTreeSet<NodeName> {
     if scope.maintained_route().is_some() {
         return BTreeSet::new();
     }
     let failed = fleet.iter().filter(|(_, machine)| !machine.unwell.is_no());
     let mut nodes: BTreeSet<NodeName> = failed.map(|(node, _)| node.clone()).collect();
-    if let Named::Nodes(named) = named {
+    if let Named::Nodes(named) = named
+        && !scope.has_subjects()
+    {
         nodes.extend(named.iter().cloned());
     }
     nodes

@@ -130,7 +130,7 @@ impl Planner<'_> {
 
     /// Whether the push has changed or verified the service on `node`, or has changed its balancer.
     fn is_affected(&self, node: &NodeName, name: &ServiceName) -> bool {
-        let (progress, mesh) = (self.progress, self.mesh);
+        let (progress, mesh, scope) = (self.progress, self.mesh, &self.inputs.deploy.scope);
         let balancer = mesh.drain(name).map(|drain| &drain.via);
         let backend = mesh.route(name).map(|route| &route.service);
         let mut partners = balancer.into_iter().chain(backend);
@@ -138,9 +138,10 @@ impl Planner<'_> {
             || (self.sends_notifications(name)
                 && progress.contacted.contains(node)
                 && !self.inputs.deploy.works_from_record())
-            || (mesh.application(name).image.is_some() && self.options.names(node))
-            // Any service's packages or files may have set a server to take the balancer's ports.
-            || (backend.is_some() && progress.sent.contains(node))
+            || (mesh.application(name).image.is_some() && self.options.names(node) && scope.concerns(name))
+            // Any service's packages or files may have set a server to take the balancer's ports. A restart has none.
+            || (backend.is_some_and(|backend| scope.restarted().is_none() || scope.concerns(backend))
+                && progress.sent.contains(node))
             || partners
                 .any(|other| progress.changed.contains(other) || progress.contacted.contains(node))
     }

@@ -91,6 +91,20 @@ impl Scope {
             .filter(|_| matches!(self, Self::Maintenance(_)))
     }
 
+    /// Whether this is a restart or a rollback. Those name machines only to reach their own services.
+    pub fn has_subjects(&self) -> bool {
+        match self {
+            Self::Restart(_) => true,
+            Self::KeepVersions { rolled_back } => !rolled_back.is_empty(),
+            Self::Everything | Self::Maintenance(_) => false,
+        }
+    }
+
+    /// Whether the push answers for `name` on a named machine, even if it does not change it.
+    pub fn concerns(&self, name: &ServiceName) -> bool {
+        !self.has_subjects() || self.restarted() == Some(name) || self.rolls_back(name)
+    }
+
     pub fn rolls_back(&self, name: &ServiceName) -> bool {
         matches!(self, Self::KeepVersions { rolled_back } if rolled_back.contains(name))
     }

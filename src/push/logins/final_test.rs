@@ -102,7 +102,9 @@ impl Planner<'_> {
                 continue;
             }
             for id in held_on(world, node) {
+                let scope = &self.inputs.deploy.scope;
                 if is_testable(self.mesh, &id)
+                    && (has_failed || scope.concerns(&id.consumer) || scope.concerns(&id.provider))
                     && (accounts.insert(account(&id))
                         || !self.inputs.deploy.names_all
                         || has_failed)

@@ -81,7 +81,10 @@ impl Planner<'_> {
         }
         let nodes = self.mesh.nodes.keys();
         let named = nodes.filter(|node| self.options.names(node) && self.is_reachable(node));
-        Some(StrangerLogins::on(self.world(), named)).filter(|step| !step.0.is_empty())
+        let mut step = StrangerLogins::on(self.world(), named);
+        let scope = &self.inputs.deploy.scope;
+        step.0.retain(|server| scope.concerns(&server.id.provider));
+        (!step.0.is_empty()).then_some(step)
     }
 }
 

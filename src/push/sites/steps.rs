@@ -51,8 +51,12 @@ impl Planner<'_> {
 
     pub fn read_site_daemon_faults(&self) -> Option<ReadDaemons> {
         let changed = &self.progress.sites.changed;
-        self.daemons(|node| self.options.names(node) || changed.contains(node))
-            .map(ReadDaemons)
+        let is_restarted =
+            |node: &NodeName| self.inputs.deploy.restarts_site_daemons && self.options.names(node);
+        self.daemons(|node| {
+            self.inputs.inspects(node) || is_restarted(node) || changed.contains(node)
+        })
+        .map(ReadDaemons)
     }
 
     fn daemons(&self, is_wanted: impl Fn(&NodeName) -> bool) -> Option<Daemons> {

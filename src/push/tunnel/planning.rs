@@ -82,7 +82,7 @@ impl Planner<'_> {
 
     /// The test of the named machines' other pairs.
     pub fn test_remaining_tunnels(&self) -> Option<HandshakeTest> {
-        let is_named = |node: &NodeName| self.options.names(node);
+        let is_named = |node: &NodeName| self.inputs.inspects(node);
         let mut test = self.handshake_test(|_, _, nodes| nodes.into_iter().any(is_named))?;
         let others = test
             .targets

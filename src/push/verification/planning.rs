@@ -1,5 +1,6 @@
 //! Plans the verification of named machines. A send verifies all files but checks only the services that changed, so a
-//! machine is left out only if this push's sends covered everything.
+//! machine is left out only if this push's sends covered everything. For a restart or a rollback, they need only cover
+//! its own services.
 //!
 //! Providers come first, so that a consumer is not reapplied just because its provider lost its grant list. A repair may
 //! run `apply`, so the machines of a service with `rollout` are verified in its waves.
@@ -32,6 +33,7 @@ impl Planner<'_> {
         let progress = self.progress;
         let due = named.iter().filter(|node| {
             progress.verification.unverified.get(*node).is_none_or(|left| !left.is_empty())
+                && !self.has_verified_subjects(node)
                 && !progress.contacted.contains(*node)
                 && !progress.skipped.contains(*node)
                 && self.is_reachable(node)
@@ -91,6 +93,16 @@ impl Planner<'_> {
         } else {
             self.batch_steps(batch)
         }
+    }
+
+    /// Whether the sends to `node` have verified the services that the push concerns, and no failure remains there.
+    fn has_verified_subjects(&self, node: &NodeName) -> bool {
+        let scope = &self.inputs.deploy.scope;
+        let left = self.progress.verification.unverified.get(node);
+        let machine = self.state.fleet.get(node);
+        scope.has_subjects()
+            && left.is_some_and(|left| !left.iter().any(|name| scope.concerns(name)))
+            && machine.is_some_and(|machine| machine.unwell.is_no())
     }
 }
 
