@@ -67,6 +67,38 @@ fn status_and_a_small_push_need_few_requests_and_no_artifact() {
 }
 
 #[test]
+fn the_deployed_record_costs_the_same_requests_in_a_larger_mesh() {
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let requests = |machines: usize| {
+        let f = Fixture::on_s3(&server, &format!("mesh{machines}"));
+        let mut text = format!("[mesh]\nname = 'shop'\nstore = 's3://grid/mesh{machines}'\n");
+        for n in 0..machines {
+            text += &format!(
+                "[nodes.m{n}]\ncourier = 'local'\nroot = 'm{n}'\n[services.app{n}]\nnode = 'm{n}'\n\
+                 files = [{{ path = 'port', content = '{n}' }}]\nenv.NUMBER = '{n}'\n"
+            );
+        }
+        f.bench.file("mesh.toml", &text);
+        f.grid("push --all").exits(0);
+        // Only the record has the services now.
+        f.bench
+            .file("mesh.toml", &text.replace("services.app", "services.new"));
+        let proxy = Proxy::new(&server, Request::forward);
+        f.with(&[proxy.variable()], "run app1 -- printenv NUMBER")
+            .exits(0)
+            .prints("1");
+        proxy.take_requests()
+    };
+    let (small, large) = (requests(2), requests(by_tier(20, 20, 1000)));
+    // The largest store may have more layers, whose number has a limit.
+    assert!(
+        small.len() <= 10 && large.len() <= 10,
+        "{small:#?} {large:#?}"
+    );
+}
+
+#[test]
 fn random_commits_read_back_through_layers_and_repacking() {
     require!(minio(), "curl");
     let server = Minio::start();
