@@ -88,14 +88,16 @@ fn the_deployed_record_costs_the_same_requests_in_a_larger_mesh() {
         f.with(&[proxy.variable()], "run app1 -- printenv NUMBER")
             .exits(0)
             .prints("1");
-        proxy.take_requests()
+        let run = proxy.take_requests();
+        f.with(&[proxy.variable()], "restart app1 --dry-run")
+            .exits(0);
+        [run, proxy.take_requests()]
     };
     let (small, large) = (requests(2), requests(by_tier(20, 20, 1000)));
-    // The largest store may have more layers, whose number has a limit.
-    assert!(
-        small.len() <= 10 && large.len() <= 10,
-        "{small:#?} {large:#?}"
-    );
+    // Only the layers add to them. A store has at most three, and a restart reads it twice.
+    for (small, large) in small.iter().zip(&large) {
+        assert!(large.len() <= small.len() + 6, "{small:#?} {large:#?}");
+    }
 }
 
 #[test]
