@@ -2,7 +2,7 @@
 # Installs the missing packages among the arguments. An upgrade could restart a server, so the others are left alone.
 #
 # Needs: PRELUDE, package_records.sh
-# Provides: install_packages; has_package, once $manager is set
+# Provides: install_packages; has_package, once $manager is set; $lean_npm_mark
 install_packages() {
 	for manager in apt-get dnf apk ""; do installed "$manager" && break; done
 	[ "$manager" ] || fail "\`packages\` needs apt-get, dnf or apk, and this machine has none of them"
@@ -70,10 +70,20 @@ apt_install() (
 	for package; do printf '%s\n' "$substituted" | grep -qxF "$package" || first="$first $package"; done
 	record_installation $first || exit
 	trap settle_installations EXIT
-	download_and_install $first || exit
+	install_with_lean_npm $first || exit
 	for package; do has_package "$package" || rest="$rest $package"; done
-	[ -z "$rest" ] || download_and_install $rest
+	[ -z "$rest" ] || install_with_lean_npm $rest
 )
+# Debian's npm recommends 190 MB, from a compiler to a graphics stack. Where this file exists, compose/application/npm
+# adds what a project needs of that.
+lean_npm_mark=/var/lib/grid-packages/.lean-npm
+install_with_lean_npm() {
+	case " $* " in *" npm "*) ;; *) download_and_install "$@"; return ;; esac
+	lean="" others=""
+	for package; do case $package in nodejs | npm) lean="$lean $package" ;; *) others="$others $package" ;; esac done
+	[ -z "$others" ] || download_and_install $others || return
+	true >$lean_npm_mark && sync $lean_npm_mark && download_and_install --no-install-recommends $lean
+}
 # apt waits only for the locks of dpkg, not for those on its lists and downloads. Sets $output.
 retry_while_locked() { # SUBJECT COMMAND...
 	lock_subject=$1 waiting=""

@@ -107,6 +107,8 @@ pub(crate) const USER_FILE: &str = "user";
 pub(crate) const DEPENDENCY_FILES: [&str; 2] = ["dependencies.key", "dependencies.env"];
 /// The functions and mirrors of the step `runtime`, whose change must restart nothing.
 pub(crate) const RUNTIME_INSTALLER_FILE: &str = "runtime.installer";
+/// The script that the machine runs in place of `build`, with the same result. Its change must not build again.
+pub(crate) const FASTER_BUILD_FILE: &str = "build.faster";
 /// The script that tells whether a web service can serve, while `apply` still waits for its workers.
 pub(crate) const READY_FILE: &str = "ready";
 /// The file that lets a service restart together with others. It lists the steps that they can share.
@@ -173,6 +175,7 @@ impl Effect {
             | INDEPENDENT_FILE
             | STANDBY_FILE
             | RUNTIME_INSTALLER_FILE
+            | FASTER_BUILD_FILE
             | PROCESSES_FILE
             | SETTINGS_FILE
             | HANG_TEST_FILE

@@ -42,6 +42,7 @@ mod mistakes;
 mod moved_data;
 mod next_steps;
 mod notify;
+mod npm;
 mod only_copy;
 mod operator_identity;
 mod outcome_messages;

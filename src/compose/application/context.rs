@@ -1,6 +1,6 @@
 //! The user and the environment in which an application's commands and processes run.
 
-use super::{ShellScript, runtime, sequence_with};
+use super::{ShellScript, npm, runtime, sequence_with};
 use crate::mesh::Mesh;
 use crate::mesh::application::{Application, Steps};
 use crate::shell_library;
@@ -154,11 +154,21 @@ impl Context<'_> {
 
     /// A build can bake `env` and templates into its output, so the script changes with `inputs`.
     pub fn build(&self, build: &Steps, inputs: Digest) -> String {
+        let commands = sequence_with(&build.commands, |command| self.exec(&command.to_shell()));
+        let mut script = self.build_with(&commands);
+        script.line(format!("# inputs {}", inputs.short()));
+        script.with_prelude()
+    }
+
+    /// The script that has the same result as [`Self::build`] in less time, if there is one.
+    pub fn faster_build(&self) -> Option<String> {
+        let commands = npm::reusing_sequence(self, self.application.build.as_ref()?)?;
+        Some(self.build_with(&commands).with_prelude())
+    }
+
+    fn build_with(&self, commands: &str) -> ShellScript {
         // Paths that a build records must be those of the final directory.
-        let body = format!(
-            "cd -P . || exit\nGRID_RELEASE=$PWD\n{}",
-            sequence_with(&build.commands, |command| self.exec(&command.to_shell()))
-        );
+        let body = format!("cd -P . || exit\nGRID_RELEASE=$PWD\n{commands}");
         let mut script = ShellScript::default();
         // File modes do not stop root.
         if let (Some(dependencies), None) = (&self.application.dependencies, &self.application.user)
@@ -168,7 +178,6 @@ impl Context<'_> {
                 .line(MOUNT_READ_ONLY);
         }
         self.enter(&body, &mut script);
-        script.line(format!("# inputs {}", inputs.short()));
-        script.with_prelude()
+        script
     }
 }

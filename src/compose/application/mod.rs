@@ -8,6 +8,7 @@ mod context;
 pub(super) mod dependencies;
 mod http;
 mod listener;
+mod npm;
 mod packaged;
 pub(super) mod runtime;
 mod setup;
@@ -42,14 +43,16 @@ fn sequence(commands: &[Command]) -> String {
 }
 
 fn sequence_with(commands: &[Command], exec: impl Fn(&Command) -> String) -> String {
-    let lines = commands.iter().map(|command| {
-        let title = shell::quote(&command.words().join(" "));
-        format!(
-            "printf '+ %.200s\\n' {title}\n({}) || exit\n",
-            exec(command)
-        )
-    });
-    lines.collect()
+    let lines = commands.iter();
+    lines
+        .map(|command| announced(command, &exec(command)))
+        .collect()
+}
+
+/// Announces `command`, runs `line` for it, and exits if that fails.
+fn announced(command: &Command, line: &str) -> String {
+    let title = shell::quote(&command.words().join(" "));
+    format!("printf '+ %.200s\\n' {title}\n({line}) || exit\n")
 }
 
 fn exec(command: &Command) -> String {

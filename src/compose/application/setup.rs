@@ -1,6 +1,6 @@
 //! The script that installs packages, creates the user and runs `setup`.
 
-use super::{ShellScript, sequence};
+use super::{ShellScript, npm, sequence};
 use crate::compose::World;
 use crate::kinds::{Owner, RedisInstance};
 use crate::mesh::Service;
@@ -28,9 +28,13 @@ pub(in crate::compose) fn script(service: &Service, files: &[FileEntry]) -> Opti
                 .include(include_str!("mariadb_socket.sh"))
                 .line("trap disable_socket EXIT");
         }
-        script
-            .include(shell_library::PACKAGES)
-            .line(format!("install_packages {}", setup.packages.join(" ")));
+        let packages = setup.packages.join(" ");
+        script.include(shell_library::PACKAGES);
+        // After the next call, a new line would make an upgrade of grid run `setup` again.
+        if npm::include_tools(service, &mut script) {
+            script.line(format!("install_npm_with_tools {packages}"));
+        }
+        script.line(format!("install_packages {packages}"));
     }
     // After the packages, which may bring the user.
     if let Some(user) = user {
@@ -82,6 +86,9 @@ pub(in crate::compose) fn requirements_script(service: &Service) -> Option<Strin
         .include(shell_library::PACKAGES)
         .include(include_str!("requirements.sh"));
     script.line(format!("require_packages {}", setup.packages.join(" ")));
+    if npm::include_tools(service, &mut script) {
+        script.line("require_npm_tools");
+    }
     if let Some(user) = user {
         script.line(format!("require_user {user}"));
     }

@@ -27,7 +27,8 @@ use crate::mesh::{Node, Service};
 use crate::state::steps::{BIND_ADDRESS_FILE, INDEPENDENT_FILE, OVERLAP, READY_FILE};
 use crate::state::steps::{BUILD, RELEASE, REQUIRE, SECURE, SETUP, STOP, UNITS_FILE, USER_FILE};
 use crate::state::steps::{
-    EXEC_FILE, HANG_TEST_FILE, INPUTS_FILE, OVERLAP_SETTINGS_FILE, PROCESSES_FILE, TRIAL_FILE,
+    EXEC_FILE, FASTER_BUILD_FILE, HANG_TEST_FILE, INPUTS_FILE, OVERLAP_SETTINGS_FILE,
+    PROCESSES_FILE, TRIAL_FILE,
 };
 use crate::types::ServiceName;
 
@@ -139,6 +140,7 @@ impl Composer {
             (SECURE.name, secure_script(world, service)),
             (USER_FILE, user.map(|user| format!("{user}\n"))),
             (BUILD.name, build),
+            (FASTER_BUILD_FILE, context.faster_build()),
             (INPUTS_FILE, commands.inputs()),
             (PROCESSES_FILE, units.as_ref().map(Units::line)),
             (TRIAL_FILE, container.as_ref().and_then(Container::trial)),

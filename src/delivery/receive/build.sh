@@ -91,6 +91,7 @@ build_service() {
 	export GRID_CACHE
 	has_built=1
 	collect_secrets
+	[ ! -f "$script.faster" ] || script=$script.faster
 	run_slow_step build "$script" "$directory" || status=1
 	unset GRID_CACHE
 	explain_rebuild

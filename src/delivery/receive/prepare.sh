@@ -116,7 +116,7 @@ run_slow_step() {
 	local TMPDIR=/var/tmp
 	[ -w $TMPDIR ] || TMPDIR=/tmp
 	export TMPDIR
-	read_line "$2.timeout"
+	read_line "${2%/*}/$1.timeout"
 	is_slow=1
 	run_step "$1" "$2" "${first_line:-1800}" "$3"
 }
