@@ -83,14 +83,17 @@ class Run:
             self.expect_logins(former, "closed")
         return usage
 
-    def rows(self, count: int) -> dict[str, Usage]:
+    def changes(self, count: int) -> dict[str, Usage]:
         self.reset()
         many = {f"app{number}": self.hosts[number % len(self.hosts)] for number in range(count)}
-        rows = {
+        return {
             "one new": self.deploy({"first": self.hosts[0]}, 1),
             f"{count} new": self.deploy(many, 1),
             f"{count} rotated": self.deploy(many, 2),
         }
+
+    def rows(self, count: int) -> dict[str, Usage]:
+        rows = self.changes(count)
         if self.is_grid:
             rows["probe"] = self.machines.measure([self.kind, *self.hosts], self.grid("status", "--probe", "--exit-code"))
         return rows

@@ -62,7 +62,7 @@ class Bed(Machines):
 
     def create_project(self) -> None:
         subprocess.run([BARE_SCRIPT, "wheels", *REQUIREMENTS], env={**os.environ, "BM_DIR": str(BARE)}, check=True)
-        install_python_tools("ansible-core==2.19.*", REQUIREMENTS[0])
+        install_python_tools(REQUIREMENTS[0])
         self.run(PYTHON_TOOLS / "django-admin", "startproject", "shop")
         self.write("shop/requirements.txt", "\n".join(REQUIREMENTS))
         with (self.directory / "shop/shop/settings.py").open("a") as settings:
@@ -200,6 +200,7 @@ def main() -> None:
     parser.add_argument("--repetitions", type=int, default=3)
     parser.add_argument("--brief", action="store_true", help="only compare the tools")
     arguments = parser.parse_args()
+    install_python_tools("ansible-core==2.19.*")
     with Bed.temporary() as bed:
         bed.create_project()
         bed.boot(max(arguments.machines))
