@@ -165,6 +165,7 @@ impl Draft {
     }
 
     pub fn add_file(&mut self, path: &'static str, content: impl Into<String>) {
+        debug_assert!(super::recipe::RECIPE_FILES.contains(&path), "{path}");
         self.findings.push(RecipeOutput::File {
             path,
             content: content.into(),

@@ -67,7 +67,7 @@ impl Answers {
         self.0.contains_key(&topic)
     }
 
-    pub(super) fn topics(&self) -> impl Iterator<Item = Topic> {
+    pub fn topics(&self) -> impl Iterator<Item = Topic> {
         self.0.keys().copied()
     }
 

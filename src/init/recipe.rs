@@ -33,6 +33,19 @@ const LAST_RESORTS: [&str; 2] = ["laravel", "go"];
 /// Stands for a command that only the user knows. `grid check` names it.
 pub(crate) const PLACEHOLDER: &str = "FILL-IN";
 
+/// Every file that a recipe may add to the project.
+pub(crate) const RECIPE_FILES: [&str; 9] = [
+    "grid_go.sh",
+    "grid_middleware.py",
+    "grid_nginx.conf",
+    "grid_php_fpm.conf",
+    "grid_prepare.sh",
+    "grid_requirements.txt",
+    "grid_ruby.sh",
+    "grid_server.sh",
+    "grid_settings.py",
+];
+
 /// A result of a recipe, besides its services.
 #[derive(Debug)]
 pub(crate) enum RecipeOutput {

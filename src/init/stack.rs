@@ -106,6 +106,9 @@ impl Stack {
         hosting.health_path = hosting.health_path.take().or(web.health_path.clone());
         for (name, value) in &web.environment {
             let unresolved = web.unresolved_in(value);
+            if web.is_example && unresolved.is_empty() {
+                continue;
+            }
             hosting.settings.push(Setting {
                 name: name.clone(),
                 value: value.clone(),
@@ -178,7 +181,7 @@ pub(crate) fn web_candidates<'a>(root: &Project, compose: &'a Compose) -> Vec<&'
     all.sort_by_key(|service| {
         let is_nested = context(service).is_some_and(|path| !path.is_empty());
         let kind = (service.is_local, is_nested, !may_serve(service));
-        (kind, service.command_line())
+        (kind, !service.has_visitors(), service.command_line())
     });
     all
 }

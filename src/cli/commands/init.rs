@@ -19,8 +19,8 @@ use crate::cli::ui::Line;
 use crate::cli::who;
 use crate::init::inventory::{self, Converted};
 use crate::init::placement::{Flags, is_login};
-use crate::init::questions::Answers;
-use crate::init::recipe::{self, Proposal, RECIPES, RecipeOutput};
+use crate::init::questions::{Answers, Topic};
+use crate::init::recipe::{self, Proposal, RECIPE_FILES, RECIPES, RecipeOutput};
 use crate::init::{mesh_toml, starter};
 use crate::mesh::{is_domain, load_to_check};
 use crate::store::{Identity, IdentityError, write_new};
@@ -207,8 +207,15 @@ fn propose(
     mesh: &MeshName,
 ) -> Result<Proposal, CommandError> {
     let answers = arguments.answers.answers()?;
-    if arguments.inventory.is_some() || arguments.dir.join("mesh.toml").exists() {
+    if arguments.inventory.is_some() {
         return Ok(Proposal::default());
+    }
+    if arguments.dir.join("mesh.toml").exists() {
+        let recipe = arguments.recipe.as_ref().map(|_| "--recipe NAME");
+        return match answers.topics().map(Topic::flag).chain(recipe).next() {
+            Some(flag) => Err(already_declared(&arguments.dir, flag)),
+            None => Ok(Proposal::default()),
+        };
     }
     let flags = Flags {
         login: arguments.host.as_deref(),
@@ -222,6 +229,22 @@ fn propose(
         propose(&answers)
     };
     proposal.map_err(CommandError::usage)
+}
+
+/// A new draft would keep the files of the old one, so all of them must go.
+fn already_declared(dir: &Utf8Path, flag: &str) -> CommandError {
+    let dir = dir.strip_prefix(".").unwrap_or(dir);
+    let declaration = dir.join("mesh.toml");
+    let added = RECIPE_FILES.map(|file| dir.join(file));
+    let files = std::iter::once(&declaration).chain(added.iter().filter(|path| path.exists()));
+    let files: Vec<_> = files.map(|path| path.as_str()).collect();
+    CommandError::usage(format!(
+        "cannot apply `{flag}`: {declaration} already exists"
+    ))
+    .hint(format!(
+        "edit {declaration}; or, for a new draft, delete {} and repeat the command",
+        files.join(", ")
+    ))
 }
 
 /// Converts the inventory before anything is written.

@@ -11,7 +11,9 @@ use crate::init::needs::database::Engine;
 use crate::init::needs::environment::is_bound;
 use crate::init::pattern::Search as _;
 use crate::init::survey::Survey;
-use crate::init::variables::{Role, binding_entry, is_confidential, is_site_address};
+use crate::init::variables::{
+    Role, binding_entry, is_confidential, is_site_address, turns_off_protection,
+};
 
 /// Rails' recipe reads this key from its file, if that exists.
 const MASTER_KEY: &str = "RAILS_MASTER_KEY";
@@ -91,7 +93,7 @@ fn broker_entry(name: &str, value: &Assignment) -> Option<&'static str> {
     {
         return text.starts_with("amqp").then_some("uri");
     }
-    match name.capture("(?:AMQP|RABBITMQ|^(?:CELERY_)?BROKER)_(.*)")? {
+    match name.capture("(?:AMQP|RABBITMQ|^(?:CELERY_)?BROKER)__?(.*)")? {
         "VHOST" => Some("virtual-host"),
         suffix => binding_entry(suffix).filter(|entry| *entry != "database"),
     }
@@ -101,6 +103,8 @@ fn set(kamal: &Kamal, name: &str, value: &Assignment, draft: &mut Draft) {
     let source = match value {
         Assignment::Secret(secret) if is_variable_name(secret) => secret.as_str(),
         Assignment::Secret(_) => name,
+        // The decision about the other variables reports it.
+        Assignment::Clear(text) if turns_off_protection(name, text) => return,
         Assignment::Clear(text) => {
             if names_kamal_network(kamal, name, text) {
                 draft.task(format!("{name} names a host in Kamal's network: use 127.0.0.1, and add its port to `image.host_ports`"));

@@ -11,7 +11,7 @@ use crate::init::formats::kamal::is_literal;
 use crate::init::pattern::Search as _;
 use crate::init::project::Project;
 use crate::init::survey::Survey;
-use crate::init::variables::{Role, is_confidential, is_site_address};
+use crate::init::variables::{Role, is_confidential, is_site_address, turns_off_protection};
 use crate::mesh::application::is_template;
 
 type Arguments = BTreeMap<String, String>;
@@ -31,6 +31,7 @@ fn of_platform(root: &Project, survey: &Survey) -> (&'static str, Arguments) {
 fn is_plain(name: &str, value: &str) -> bool {
     is_variable_name(name)
         && !is_confidential(name)
+        && !turns_off_protection(name, value)
         && !value.is_empty()
         && is_literal(value)
         && !is_template(value)

@@ -259,9 +259,9 @@ fn declare_sqlite(survey: &Survey, draft: &mut Draft) {
     use_sqlite(draft);
     select_engine(Engine::Sqlite, survey, draft);
     let has_file = survey.has_role(Role::DatabaseFile);
-    let urls = survey
-        .with_role(URL)
-        .filter(|(_, variable)| !has_file || variable.deployed().is_some());
+    let urls = survey.with_role(URL).filter(|(_, variable)| {
+        !has_file || variable.deployed().is_some() || variable.trial.is_some()
+    });
     let variables: Vec<_> = survey.with_role(Role::DatabaseFile).chain(urls).collect();
     for (name, variable) in &variables {
         place_sqlite(name, variable, survey, draft);

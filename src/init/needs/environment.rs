@@ -7,7 +7,10 @@ use super::{MAX_LISTED, listed};
 use crate::init::draft::{Draft, Secret};
 use crate::init::pattern::Search as _;
 use crate::init::survey::Survey;
-use crate::init::variables::{Role, Variable, is_confidential, is_of_other_host, is_site_address};
+use crate::init::variables::{
+    Role, Variable, is_admin_password, is_confidential, is_of_other_host, is_site_address,
+    turns_off_protection,
+};
 
 const CONSTANT_KEY: &str =
     r#"\b(?:secret:|secret_key *=|(?:SECRET_KEY|JWT_SECRET)['"\]]* *=) *b?['"][^'"]+['"]"#;
@@ -109,9 +112,17 @@ fn suggests_development(name: &str, value: &str) -> bool {
 
 /// The reason to ask about the value that production would get.
 fn doubt(name: &str, variable: &Variable, source: &Source, domain: &str) -> Option<&'static str> {
+    let is_unsafe = |value: &String| turns_off_protection(name, value);
+    let mut stated = variable.production.iter().chain(&variable.trial);
     let value = match source {
         Source::Text(text) => text.as_str(),
         Source::Generated | Source::Example(_) | Source::Owner => return None,
+        _ if stated.any(is_unsafe) => {
+            return Some("the project's value turns off HTTPS or the login, so it is not copied");
+        }
+        _ if variable.trial.is_some() && !name.has_match("(?:^|_)PORT$") => {
+            return Some("only the name is taken from the example Compose file");
+        }
         _ if variable.role == Role::Irrelevant => return None,
         _ if variable.is_unresolved => {
             return Some("Compose takes the value from a variable without a default");
@@ -255,6 +266,12 @@ fn source(name: &str, variable: &Variable, survey: &Survey, domain: &str) -> Sou
             _ if variable.is_required => Source::Text("0".to_owned()),
             _ => Source::Unset,
         },
+        Role::Other
+            if (is_in_compose || variable.is_in_env_file)
+                && may_have_default_login(name, variable) =>
+        {
+            Source::Owner
+        }
         Role::Other if is_confidential(name) => confidential_source(variable),
         Role::Other | Role::Identifier => plain_source(name, variable, survey),
         // These belong to a server that is not declared.
@@ -289,6 +306,11 @@ fn mode_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
     }
 }
 
+/// Whether code that grid cannot read may fall back to a public password for the administrator.
+fn may_have_default_login(name: &str, variable: &Variable) -> bool {
+    is_admin_password(name) && (!variable.is_read || variable.has_computed_fallback)
+}
+
 /// A key that is in the code or the image is public, so it must be replaced.
 fn confidential_source(variable: &Variable) -> Source {
     let is_key = |value: &str| !value.has_match("(?i)^(?:true|false|none|0|1)$");
@@ -296,6 +318,7 @@ fn confidential_source(variable: &Variable) -> Source {
         || variable
             .built_in()
             .or(variable.deployed())
+            .or(variable.trial.as_deref().filter(|value| !value.is_empty()))
             .is_some_and(is_key)
     {
         Source::Owner
@@ -326,7 +349,9 @@ fn plain_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
             || (variable.is_required && value.has_match(r"(?i)^(?:\d|true|false)$"))
     };
     let lacks_value = variable.is_required || (variable.is_read && variable.fallback.is_none());
-    if let Some(value) = variable.production.as_ref().filter(is_portable) {
+    let is_safe = |value: &&String| !turns_off_protection(name, value);
+    let stated = variable.production.as_ref().filter(is_safe);
+    if let Some(value) = stated.filter(is_portable) {
         Source::Text(value.clone())
     } else if variable.is_cleared {
         Source::Text(String::new())
@@ -336,6 +361,7 @@ fn plain_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
         .example
         .as_ref()
         .filter(is_harmless)
+        .filter(is_safe)
         .filter(|_| lacks_value)
     {
         Source::Example(value.clone())

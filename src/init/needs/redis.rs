@@ -55,7 +55,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         .kamal
         .iter()
         .flat_map(|kamal| kamal.variables())
-        .any(|(name, _)| name.has_match("^(?:REDIS|VALKEY)_(?:URL|HOST)$"));
+        .any(|(name, _)| name.has_match("^(?:REDIS|VALKEY)__?(?:URL|HOST)$"));
     if !has_client && !has_server && !has_example && !is_in_kamal {
         return;
     }

@@ -9,7 +9,7 @@ use crate::init::pattern::Search as _;
 use crate::init::project::file_name;
 use crate::init::questions::{NONE, Topic};
 use crate::init::survey::Survey;
-use crate::init::variables::Role;
+use crate::init::variables::{Role, with_single_underscores};
 use crate::mesh::engine_option::Mount;
 use crate::mesh::persist::reserved_for;
 
@@ -60,7 +60,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
             .find(|path| can_keep(path, survey))
             .map(|path| stated_volume(path, survey).unwrap_or(path).to_owned());
         // Such a variable names the project's own files as often as written ones.
-        let may_be_input = name.has_match("DATA_[A-Z]+$");
+        let may_be_input = with_single_underscores(name).has_match("DATA_[A-Z]+$");
         if let Some(path) = own
             .as_ref()
             .filter(|path| may_be_input && is_delivered(path, survey))

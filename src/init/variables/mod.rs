@@ -3,12 +3,15 @@
 mod image_files;
 mod role;
 mod side_scripts;
+mod switches;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) use self::role::{
-    Role, binding_entry, is_confidential, is_of_other_host, is_site_address,
+    Role, binding_entry, is_admin_password, is_confidential, is_of_other_host, is_site_address,
+    with_single_underscores,
 };
+pub(super) use self::switches::turns_off_protection;
 use super::formats::variable_reads::Fallback;
 use super::formats::{dotenv, variable_reads};
 use super::needs::database::Engine;
@@ -39,6 +42,8 @@ pub(crate) struct Variable {
     pub is_set_locally: bool,
     /// The value in the files for another host.
     pub production: Option<String>,
+    /// The value in an example Compose file. It tells the variable's role, and is no setting of production.
+    pub trial: Option<String>,
     /// The value of the Dockerfile's `ENV`.
     pub image: Option<String>,
     /// The code's default. Empty if that is not a literal.
@@ -56,7 +61,13 @@ pub(crate) struct Variable {
 impl Variable {
     /// The known values, starting with the nearest to production.
     pub fn values(&self) -> impl Iterator<Item = &str> {
-        let all = [&self.production, &self.image, &self.fallback, &self.example];
+        let all = [
+            &self.production,
+            &self.trial,
+            &self.image,
+            &self.fallback,
+            &self.example,
+        ];
         all.into_iter()
             .flatten()
             .map(String::as_str)
@@ -94,7 +105,7 @@ pub(super) fn collect(root: &Project, survey: &Survey) -> BTreeMap<String, Varia
         .compose
         .services
         .iter()
-        .filter(|service| service.build.is_some())
+        .filter(|service| service.build.is_some() && !service.is_example)
         .flat_map(|service| &service.environment)
     {
         if let Some(variable) = all.named.get_mut(name) {
@@ -120,10 +131,10 @@ pub(super) fn collect(root: &Project, survey: &Survey) -> BTreeMap<String, Varia
         .into_iter()
         .take(MAX_VARIABLES)
         .map(|(name, mut variable)| {
-            for name in [
-                name.as_str(),
-                name.strip_prefix(&all.prefix).unwrap_or(&name),
-            ] {
+            let short = name.strip_prefix(&format!("{}_", all.prefix));
+            let short = short.filter(|_| !all.prefix.is_empty());
+            let short = short.or(name.strip_prefix(&all.prefix));
+            for name in [name.as_str(), short.unwrap_or(&name)] {
                 if variable.role == Role::Other {
                     variable.role = Role::of(name, &variable);
                 }
@@ -256,8 +267,15 @@ impl Variables {
                 variable.production = Some(setting.value.clone());
             }
         }
-        for (name, value) in survey.stack.web.iter().flat_map(|web| &web.environment) {
-            self.entry(name).is_cleared = value.is_empty();
+        if let Some(web) = &survey.stack.web {
+            for (name, value) in &web.environment {
+                let variable = self.entry(name);
+                if !web.is_example {
+                    variable.is_cleared = value.is_empty();
+                } else if !variable.is_unresolved {
+                    variable.trial = Some(value.clone());
+                }
+            }
         }
         for (name, value) in survey.stage().iter().flat_map(|stage| &stage.environment) {
             self.entry(name).image =

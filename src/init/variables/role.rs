@@ -51,15 +51,22 @@ const DATA_DIRECTORY: &str = r"(?x) (?:^|_) (?:UPLOADS?|UPLOADED_[A-Z]+|DATA|STO
 const CONFIDENTIAL: &str = r"(?ix) ^SECRET_
     | (?:SECRETS?|KEYS?|TOKEN|PASSWORD|PASSWD|_PASS|_PWD|PASSPHRASE|SALT|PEPPER|DSN|CREDENTIALS)$
     | (?:^|_) (?:PIN|PW|PASSCODE|BASIC_AUTH|(?:ACCESS|ADMIN|AUTH|INVITE|INVITATION|REGISTRATION|SIGNUP)_CODE)$";
+/// A name with one of these words configures a password, and has none.
+const PASSWORD_SETTING: &str = r"(?ix) (?:^|_)
+    (?:FILE|PATH|URL|LENGTH|MIN|MAX|POLICY|RESET|CHANGE|EXPIR[A-Z]+|ALLOW|FORCE|ENABLED?|DISABLED?|REQUIRED?) (?:_|$)";
 const HEADER_NAME: &str =
     r"(?i)^(?:authorization|(?:x|cf|remote|http|auth|proxy)(?:[-_][a-z]+)+|api-?key)$";
 const KEY_FILE: &str = r"^[\w./-]+\.(?:pem|json|p8|p12|pfx|jks)$|^[\w.-]*/[\w./-]+\.key$";
 
 impl Role {
     pub(super) fn of(name: &str, variable: &Variable) -> Self {
+        // No recipe sets a port like APP__PORT, so it must keep the project's value.
+        let is_irrelevant = name.has_match(IRRELEVANT) || is_of_other_host(name);
+        let name = with_single_underscores(name);
+        let name = name.as_str();
         let short = name.capture(FRAMEWORK_PREFIX).unwrap_or(name);
         let value = variable.values().next().unwrap_or_default();
-        if name.has_match(IRRELEVANT) || is_of_other_host(name) {
+        if is_irrelevant {
             Self::Irrelevant
         } else if short.has_match(OWN_ADDRESS) {
             own_address(
@@ -88,6 +95,11 @@ impl Role {
                 .unwrap_or_default()
         }
     }
+}
+
+/// Libraries for nested settings separate the levels of a name by two underscores.
+pub(crate) fn with_single_underscores(name: &str) -> String {
+    name.replace("__", "_")
 }
 
 fn is_identifier(name: &str, variable: &Variable) -> bool {
@@ -176,7 +188,13 @@ pub(crate) fn binding_entry(suffix: &str) -> Option<&'static str> {
 
 /// Whether the name is that of a key or a password.
 pub(crate) fn is_confidential(name: &str) -> bool {
-    name.has_match(CONFIDENTIAL) && !name.has_match("PUBLIC|PUBLISHABLE")
+    with_single_underscores(name).has_match(CONFIDENTIAL) && !name.has_match("PUBLIC|PUBLISHABLE")
+}
+
+pub(crate) fn is_admin_password(name: &str) -> bool {
+    name.has_match("(?i)ADMIN")
+        && name.has_match("(?i)PASSW(?:OR)?D|_(?:PASS|PWD?)(?:_|$)")
+        && !name.has_match(PASSWORD_SETTING)
 }
 
 /// Whether a hosting platform sets the variable.
@@ -186,7 +204,8 @@ pub(crate) fn is_of_other_host(name: &str) -> bool {
 
 /// Whether the name is usual for the address of the web service itself.
 pub(crate) fn is_site_address(name: &str) -> bool {
+    let name = with_single_underscores(name);
     name.capture(FRAMEWORK_PREFIX)
-        .unwrap_or(name)
+        .unwrap_or(&name)
         .has_match(OWN_ADDRESS)
 }

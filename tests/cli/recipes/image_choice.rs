@@ -53,7 +53,7 @@ fn an_example_of_compose_counts_only_beside_a_dockerfile() {
     );
     init(
         &[example, ("Dockerfile", SERVER)],
-        &["env.HOSTED = \"self\""],
+        &["review HOSTED", "!env.HOSTED"],
     );
     init(&[example], &["!image ="]);
 }

@@ -265,3 +265,65 @@ fn no_is_neither_a_directory_nor_a_command() {
         &["!persist =", "!migrate ="],
     );
 }
+
+#[test]
+fn yes_is_asked_again() {
+    require!("script");
+    let bench = project(&[UNKNOWN]);
+    let input = "y\nserve --port $PORT\npostgresql\nY\nSHOP_STORE\ny\nYes\ncovers, var/mail/\nyes\nupgrade now\n";
+    let text = type_into(&bench, "", input);
+    assert_eq!(text.matches("expected directories").count(), 2, "{text}");
+    assert_eq!(
+        bench.read("mesh.toml"),
+        answer(&[UNKNOWN], &ANSWERS, &[]).read("mesh.toml")
+    );
+    answer(&[NODE], &["--persist", "y/"], &["persist = [\"y/\"]"]);
+}
+
+#[test]
+fn the_only_service_with_a_published_port_is_the_default() {
+    require!("script");
+    let image = "FROM a\nEXPOSE 80\nCMD serve";
+    for (other, name, keys) in [
+        ("api: { build: api }", "client", "ports: ['80:80']"),
+        ("api: { build: ., expose: [80] }", "client", "ports: [80]"),
+        ("backend: { build: api }", "ui", "labels: [caddy=shop]"),
+    ] {
+        let compose = format!("services:\n  {other}\n  {name}: {{ build: client, {keys} }}");
+        let bench = project(&[
+            ("compose.yaml", &compose),
+            ("Dockerfile", image),
+            ("api/Dockerfile", image),
+            ("client/Dockerfile", image),
+        ]);
+        let text = type_into(&bench, "", "\n\x04");
+        assert!(text.contains(&format!("domain? [{name}]")), "{text}");
+        assert!(bench.read("mesh.toml").contains("build = \"client\""));
+    }
+}
+
+#[test]
+fn an_answer_for_an_existing_draft_names_the_files_to_delete() {
+    let files = [MANAGE, ("grid_helpers.py", "")];
+    for (flag, value, expected) in [
+        ("--persist", "covers", "covers/"),
+        ("--database", "mysql", "mariadb-server"),
+        ("--migrate", "upgrade", "exec env upgrade"),
+        ("--recipe", "django", "grid_settings"),
+    ] {
+        let bench = answer(&files, &[], &[]);
+        let before = bench.everything();
+        let arguments = [&INIT[..], &[flag, value]].concat();
+        let error = bench.grid(&arguments).exits(2).prints(flag).stderr();
+        assert_eq!(bench.everything(), before);
+
+        let (_, named) = error.split_once("delete ").unwrap();
+        for file in named.split_once(" and repeat").unwrap().0.split(", ") {
+            std::fs::remove_file(bench.path(file)).unwrap();
+        }
+        let output = bench.grid(&arguments).exits(0).all();
+        assert!(!output.contains("kept   grid_"), "{output}");
+        assert!(bench.read("mesh.toml").contains(expected), "{flag}");
+        assert!(bench.path("grid_helpers.py").exists());
+    }
+}

@@ -316,3 +316,111 @@ fn a_default_key_that_resembles_a_header_is_replaced() {
         &["export AUTH_HEADER_KEY, HEADER_KEY before"],
     );
 }
+
+const IMAGE: (&str, &str) = (
+    "Dockerfile",
+    "FROM a\nCOPY . .\nEXPOSE 80\nCMD python app.py",
+);
+
+fn compose_with(environment: &str) -> String {
+    format!("services:\n  web: {{ build: ., volumes: ['d:/files'], environment: {environment} }}")
+}
+
+#[test]
+fn an_example_of_compose_gives_names_and_no_values() {
+    let compose = compose_with(
+        "{ RAILS_FORCE_SSL: 'false', DISABLE_AUTH: 'true', THEME: '${THEME:-dark}', PAGE_SIZE: 50, BANNER: '', \
+         PAY_TOKEN: hunter2, REGION: '${REGION:?}', STORE: 'postgres://a:hunter2@db/a' }",
+    );
+    for name in ["compose.example.yml", "docker-compose.example.yaml"] {
+        init(
+            &[
+                IMAGE,
+                (name, &compose),
+                ("app.py", "os.environ['PAGE_SIZE']"),
+            ],
+            &[
+                "review DISABLE_AUTH, RAILS_FORCE_SSL for production: the project's value turns off",
+                "review BANNER, PAGE_SIZE, THEME for production: only the name",
+                "export PAY_TOKEN, REGION before",
+                "env.STORE = \"{{ bindings.db.uri }}\"",
+                "persist = [\"/files/\"]",
+                "!env.RAILS_FORCE_SSL",
+                "!env.DISABLE_AUTH",
+                "!env.BANNER",
+                "!env.PAGE_SIZE",
+                "!dark",
+                "!hunter2",
+            ],
+        );
+    }
+}
+
+#[test]
+fn no_file_gives_a_switch_that_turns_off_https_or_the_login() {
+    let compose = compose_with(
+        "{ AUTH__ENABLED: 0, SHOP_NO_LOGIN: 'yes', AUTH_MODE: none, GF_AUTH_ANONYMOUS_ENABLED: 'true', \
+         FORCE_HTTPS: 'true', SKIP_AUTH: 'false', DB_SSL: 'false', AUTH_DISABLE_SIGNUP: 'true' }",
+    );
+    init(
+        &[IMAGE, ("compose.yaml", &compose)],
+        &[
+            "review AUTH_MODE, AUTH__ENABLED, GF_AUTH_ANONYMOUS_ENABLED, SHOP_NO_LOGIN for production",
+            "!env.AUTH_MODE",
+            "!env.AUTH__ENABLED",
+            "!env.GF_",
+            "!env.SHOP_NO_LOGIN",
+            "env.FORCE_HTTPS = \"true\"",
+            "env.SKIP_AUTH = \"false\"",
+            "env.DB_SSL = \"false\"",
+            "env.AUTH_DISABLE_SIGNUP = \"true\"",
+        ],
+    );
+    let kamal = "service: shop\nservers: [192.0.2.1]\nenv: { clear: { DISABLE_AUTH: true } }";
+    for file in [
+        ("fly.toml", "[env]\nDISABLE_AUTH = 'true'"),
+        ("fly.toml", "[build.args]\nDISABLE_AUTH = 'true'"),
+        ("config/deploy.yml", kamal),
+        (".env.example", "DISABLE_AUTH=true"),
+    ] {
+        init(
+            &[IMAGE, file, ("app.py", "os.environ['DISABLE_AUTH']")],
+            &["`env`: DISABLE_AUTH", "!DISABLE_AUTH = "],
+        );
+    }
+}
+
+#[test]
+fn an_admin_password_that_compose_passes_through_is_required() {
+    let compose = compose_with(
+        "[ADMIN_PASSWORD, 'SHOP_ADMIN_PASSWORD_HASH=${HASH}', 'Admin__Pass=${PASS:-}', ADMIN_PASSWORD_FILE, MAIL_PASSWORD]",
+    );
+    init(
+        &[IMAGE, ("compose.yaml", &compose), ("main.rs", "")],
+        &[
+            "export Admin__Pass, ADMIN_PASSWORD, SHOP_ADMIN_PASSWORD_HASH before",
+            "env = \"ADMIN_PASSWORD\"",
+            "review ADMIN_PASSWORD_FILE, MAIL_PASSWORD for production",
+        ],
+    );
+}
+
+#[test]
+fn two_underscores_count_as_one_for_every_role() {
+    let example = "SECURITY__JWT_SECRET_KEY=hunter2\nDATABASE__HOSTNAME=localhost\nDATABASE__PASSWORD=hunter2\n\
+                   REDIS__URL=\nSITE__URL=http://localhost\nUPLOAD__DIR=files";
+    let code = "app = Flask(__name__)\nos.getenv('SECURITY__JWT_SECRET_KEY', 'public')\n\
+                os.getenv('INVITE__CODE', 'public'), os.environ['REDIS__URL']";
+    init(
+        &[FLASK, ("app.py", code), (".env.example", example)],
+        &[
+            "[secrets.security--jwt-secret-key]\ngenerate",
+            "env.DATABASE__HOSTNAME = \"{{ bindings.db.host }}\"",
+            "env.DATABASE__PASSWORD = \"{{ bindings.db.password }}\"",
+            "env.REDIS__URL = \"{{ bindings.",
+            "env.SITE__URL = \"https://shop.example\"",
+            "persist = [\"files/\"]",
+            "export INVITE__CODE before",
+        ],
+    );
+}

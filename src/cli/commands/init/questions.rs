@@ -66,15 +66,23 @@ fn record(answers: &mut Answers, topic: Topic, text: &str) -> Result<(), String>
             "expected one line of 1 to {MAX_ANSWER_BYTES} bytes"
         ));
     }
-    let is_refusal = [NONE, "no", "n"].contains(&text.to_lowercase().as_str());
+    let word = text.to_lowercase();
+    let is_refusal = [NONE, "no", "n"].contains(&word.as_str());
+    let is_consent = ["yes", "y"].contains(&word.as_str());
     let text = if is_refusal { NONE } else { text };
-    if is_refusal && topic == Topic::WebCommand {
+    if (is_refusal || is_consent) && topic == Topic::WebCommand {
         return Err("expected the command line of a server".to_owned());
+    }
+    if is_consent && topic == Topic::Persist {
+        return Err("expected directories, like uploads/, or none".to_owned());
+    }
+    if is_consent && topic == Topic::Migrate {
+        return Err("expected the command line of the migration, or none".to_owned());
     }
     if topic == Topic::Database && !DATABASES.contains(&text) {
         return Err(format!("expected one of {}", DATABASES.join(", ")));
     }
-    if topic == Topic::DatabaseVariable && (is_refusal || !is_variable_name(text)) {
+    if topic == Topic::DatabaseVariable && (is_refusal || is_consent || !is_variable_name(text)) {
         return Err("expected the name of a variable, like DATABASE_URL".to_owned());
     }
     if topic == Topic::DatabaseVariable && text == "PORT" {

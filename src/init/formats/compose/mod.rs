@@ -47,6 +47,8 @@ pub(crate) struct Service {
     pub has_profile: bool,
     pub has_extends: bool,
     pub is_in_production_file: bool,
+    /// Whether the service is in an example file, whose values suit only a trial.
+    pub is_example: bool,
     /// Whether the service is meant to exit.
     pub is_job: bool,
     pub image: String,
@@ -62,6 +64,7 @@ pub(crate) struct Service {
     pub mounts: Vec<Mount>,
     /// In the container.
     pub ports: Vec<u16>,
+    pub is_published: bool,
     /// Whether every published port is on the loopback interface.
     pub is_local: bool,
     /// Whether labels or a variable ask a proxy for a route.
@@ -84,7 +87,8 @@ impl Compose {
     pub fn read(project: &Project) -> Self {
         let mut files =
             [BASE_FILES, PRODUCTION_FILES].map(|patterns| project.shared(patterns).next());
-        if files == [None, None] && project.shares("Dockerfile") {
+        let is_example = files == [None, None] && project.shares("Dockerfile");
+        if is_example {
             files = [project.shared(EXAMPLE_FILES).next(), None];
         }
         let [base, production] = files
@@ -108,6 +112,7 @@ impl Compose {
             .collect();
         let services = tables.iter().take(MAX_SERVICES).map(|&(name, table)| {
             let mut service = Service::read(name, table);
+            service.is_example = is_example;
             service.is_job |= awaited.contains(name);
             service.is_in_production_file =
                 production.pointer(&format!("/services/{name}")).is_some();
@@ -192,6 +197,7 @@ impl Service {
             has_profile: !table.items("/profiles").is_empty(),
             has_extends: table.get("extends").is_some(),
             is_in_production_file: false,
+            is_example: false,
             is_job: table.text("/restart").as_deref() == Some("no"),
             image: table.text("/image").unwrap_or_default(),
             build: table.get("build").and_then(build),
@@ -209,6 +215,7 @@ impl Service {
                 .into_iter()
                 .chain(ports.filter_map(port))
                 .collect(),
+            is_published: !published.is_empty(),
             is_local: !published.is_empty() && published.iter().all(is_loopback),
             is_routed: routes
                 .into_iter()
@@ -226,6 +233,11 @@ impl Service {
         self.build.as_ref().is_some_and(Build::is_for_development)
             || (!self.is_in_production_file
                 && self.mounts.iter().any(|mount| mount.has_code(project)))
+    }
+
+    /// Whether other hosts can reach the service, through a published port or a proxy's route.
+    pub fn has_visitors(&self) -> bool {
+        self.is_routed || (self.is_published && !self.is_local)
     }
 
     /// The entries of `unresolved` that `text` refers to.
