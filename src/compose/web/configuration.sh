@@ -58,8 +58,9 @@ print_handover() {
 	echo "http-request del-header x-grid-backend"
 	print_dispatch
 }
+# HAProxy 2.6 needs `abortonclose` on this side too, where only `listen` accepts it.
 print_hop_frontend() {
-	printf '%s\n' "frontend $key.in" "no log" "timeout client 1h"
+	printf '%s\n' "listen $key.in" "no log" "timeout client 1h" "option abortonclose"
 	case $bind in *:*) echo "bind $bind" ;; *) bind_port "$bind" ;; esac
 	printf '%s\n' "http-request del-header x-grid-backend" "http-request set-var(txn.backend) str($key)"
 	print_dispatch
@@ -73,6 +74,8 @@ print_lines() { sed -E -e "$1" -e "s|@FILES@|$state|" "$route/backend"; }
 print_backend() {
 	[ -z "$bind" ] || print_hop_frontend
 	echo "backend $key"
+	# Otherwise a hop keeps a request that the public balancer has given up, which can hide a hang from the watch.
+	[ -z "$bind" ] || echo "option abortonclose"
 	print_response_marks
 	# HAProxy warns unless the rules stand in the order in which it runs them.
 	print_lines '/^ *(redirect|use-server) /d' | insert_tie_rule

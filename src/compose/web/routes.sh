@@ -151,7 +151,7 @@ test_configuration() {
 report_ignored_lines() {
 	case $output in *WARNING*) ;; *) return 0 ;; esac
 	printf '%s\n' "$output" | awk -v key="$key" -v quoted="'$key'" '
-		NR == FNR { if (/^(backend|frontend) /) section = $2; if (section == key) own[FNR]; next }
+		NR == FNR { if (/^(backend|frontend|listen) /) section = $2; if (section == key) own[FNR]; next }
 		!/WARNING/ { next }
 		{ line = match($0, /cfg:[0-9]+\]/) ? substr($0, RSTART + 4, RLENGTH - 5) : 0 }
 		(line in own || index($0, quoted)) && ++count <= 5 {
