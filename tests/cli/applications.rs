@@ -466,6 +466,7 @@ fn user_gets_no_public_file_at_an_absolute_path() {
 #[test]
 fn the_login_runs_no_command_in_a_directory_of_the_user() {
     require!("root");
+    own_users!();
     let bench = one_service("user = 'daemon'\nfiles = [{ path = 'reload.sh', content = '' }]");
     let pwd = logged(&bench, "pwd");
     append(&bench, &format!("apply = {pwd}\nremove = {pwd}"));

@@ -77,6 +77,7 @@ fn a_link_to_the_directory_is_refused_only_if_it_may_be_a_root() {
 #[test]
 fn a_push_keeps_the_safe_version_and_delivers_the_rest() {
     require!("root");
+    own_users!();
     let bench = declare("root {{ service.directory }};");
     let other = "[services.other]\nnode = 'm'\nfiles = [{ path = 'a', content = 'a' }]";
     bench.file("mesh.toml", &(bench.read("mesh.toml") + other));
@@ -94,6 +95,7 @@ fn a_push_keeps_the_safe_version_and_delivers_the_rest() {
 #[test]
 fn credentials_do_not_arrive_in_a_directory_that_is_published() {
     require!("root");
+    own_users!();
     let bench = declare("root {{ service.directory }};");
     bench.edit("env =", "#env =");
     bench.grid(&["push", "--all"]).exits(0);

@@ -170,6 +170,7 @@ fn team_with(keys: &str) -> Team {
 #[test]
 fn a_new_worker_is_private_and_may_have_private_sources() {
     require!("git", "root");
+    own_users!();
     let team = team_with(WORKER);
     assert_eq!(modes(&team, "a"), [0o750; 2]);
     team.build("app", "v3");
@@ -194,6 +195,7 @@ fn a_new_worker_is_private_and_may_have_private_sources() {
 #[test]
 fn a_directory_that_was_deployed_open_stays_open_until_the_key_is_set() {
     require!("git", "root");
+    own_users!();
     let team = team_with("user = 'daemon'");
     team.add_to_app("run.work = ['true']");
     team.commit();
@@ -225,6 +227,7 @@ fn a_directory_that_was_deployed_open_stays_open_until_the_key_is_set() {
 #[test]
 fn a_take_over_closes_no_open_directory() {
     require!("git", "root");
+    own_users!();
     let team = team_with(&format!("{WORKER}\nprivate = false"));
     team.edit("private = false\n", "");
     team.remove("store");
@@ -239,6 +242,7 @@ fn a_take_over_closes_no_open_directory() {
 #[test]
 fn a_private_source_waits_if_its_service_only_now_gets_a_user() {
     require!("git", "root");
+    own_users!();
     let team = team_with("");
     team.add_to_app(WORKER);
     team.build("app", "private");

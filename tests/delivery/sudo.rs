@@ -81,6 +81,7 @@ impl Fleet {
 #[test]
 fn a_secret_password_serves_pushes_queries_and_exec_and_is_recorded_nowhere() {
     require!("root", "sshd", "sudo");
+    own_users!();
     let fleet = Fleet::new(FROM_SECRET, &["ssh", "openssh"]);
     let mut printed = fleet
         .grid(PASSWORD, &["push", "--all", "-v"])
@@ -111,6 +112,7 @@ fn a_secret_password_serves_pushes_queries_and_exec_and_is_recorded_nowhere() {
 #[test]
 fn a_stored_password_serves_pushes_queries_and_a_recovery() {
     require!("root", "sshd", "sudo");
+    own_users!();
     let fleet = Fleet::new(FROM_SECRET, &["ssh"]);
     let bench = &fleet.bench;
     bench.edit("env = 'SUDO'", "stored = true");
@@ -135,6 +137,7 @@ fn a_stored_password_serves_pushes_queries_and_a_recovery() {
 #[test]
 fn a_wrong_password_is_named_and_tried_once_per_machine() {
     require!("root", "sshd", "sudo");
+    own_users!();
     let fleet = Fleet::new(FROM_SECRET, &["ssh", "openssh"]);
     let printed = fleet.grid("hunter2", &["push", "--all"]).exits(4).all();
     assert!(
@@ -163,6 +166,7 @@ fn a_wrong_password_is_named_and_tried_once_per_machine() {
 #[test]
 fn no_password_is_read_or_sent_unless_sudo_asks() {
     require!("root", "sshd", "sudo");
+    own_users!();
     let fleet = Fleet::new(FROM_SECRET, &["ssh", "openssh"]);
     fleet.login.sudoer("ALL=(ALL) NOPASSWD: ALL");
     fleet.bench.grid(&["push", "--all"]).exits(0);
@@ -173,6 +177,7 @@ fn no_password_is_read_or_sent_unless_sudo_asks() {
 fn one_prompt_serves_all_machines_and_a_typo_can_be_corrected() {
     slow!();
     require!("root", "sshd", "sudo", "python3");
+    own_users!();
     let fleet = Fleet::new("'prompt'", &["ssh", "openssh"]);
     fleet
         .bench
@@ -196,6 +201,7 @@ fn one_prompt_serves_all_machines_and_a_typo_can_be_corrected() {
 #[test]
 fn the_local_courier_passes_the_password_to_sudo_and_the_input_to_the_command() {
     require!("root", "sshd", "sudo");
+    own_users!();
     let fleet = Fleet::new(FROM_SECRET, &["local"]);
     let (name, home) = (&fleet.login.name, &fleet.login.home);
     fs::copy(env!("CARGO_BIN_EXE_grid"), home.join("grid")).unwrap();

@@ -133,6 +133,7 @@ fn to_do_on<'a>(text: &'a str, machine: &str) -> &'a str {
 #[test]
 fn each_connection_failure_has_specific_message_and_others_are_sent() {
     require!("root", "sshd", "sudo");
+    own_users!();
     let field = Field::new();
     let folder = tempfile::tempdir().unwrap();
     let root = |name: &str| folder.path().join(name);
@@ -287,6 +288,7 @@ fn each_connection_failure_has_specific_message_and_others_are_sent() {
 fn push_works_with_fish_login_and_noisy_startup_file() {
     slow!();
     require!("root", "sshd", "fish");
+    own_users!();
     let field = Field::new();
     let folder = tempfile::tempdir().unwrap();
     let fish = Login::new(folder.path(), runs("sh", &["-c", "command -v fish"]).trim());
@@ -334,6 +336,7 @@ fn push_works_with_fish_login_and_noisy_startup_file() {
 #[test]
 fn passwordless_sudo_works_and_password_prompt_is_reported() {
     require!("root", "sshd", "sudo");
+    own_users!();
     let field = Field::new();
     let folder = tempfile::tempdir().unwrap();
     let login = Login::new(folder.path(), "/bin/sh");

@@ -206,6 +206,7 @@ fn failed_clear_does_not_change_push_status() {
 #[test]
 fn unreadable_evidence_is_reported_and_become_grants_access() {
     require!("root", "sshd", "sudo");
+    own_users!();
     let controller = Controller::new();
     until("there is a document", || {
         controller.site.json("evidence.json")

@@ -70,6 +70,7 @@ fn was_loaded_as(login: &Login, bed: &Bed, list: &str) {
 
 fn list_is_loaded_and_checked_as_declared_user(shell: Shell) {
     require!("root");
+    own_users!();
     let mut bed = Bed::new(shell);
     let login = user(&bed);
     let runs = as_user(&login.name);
@@ -133,6 +134,7 @@ fn container(bed: &Bed) -> PathBuf {
 
 fn list_is_loaded_and_checked_through_via_command(shell: Shell) {
     require!("root");
+    own_users!();
     let mut bed = Bed::new(shell);
     let root = container(&bed);
     let words = ["chroot", root.to_str().unwrap(), "/bin/env", "PATH=/bin"];
@@ -178,6 +180,7 @@ fn list_is_loaded_and_checked_through_via_command(shell: Shell) {
 #[test]
 fn non_root_login_switches_user_with_sudo() {
     require!("root", "sshd", "sudo");
+    own_users!();
     let sshd = Sshd::start();
     let mut bed = sshd.bed("127.0.0.1");
     let login = user(&bed);

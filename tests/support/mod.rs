@@ -3,6 +3,8 @@
 
 #[macro_use]
 pub mod requirements;
+#[macro_use]
+pub mod users;
 
 pub mod clock;
 pub mod counts;

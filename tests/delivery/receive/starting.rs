@@ -51,6 +51,7 @@ impl Drop for Server {
 #[test]
 fn a_machine_with_dropbear_is_pushed_to() {
     require!("root", "dropbear", "ssh");
+    own_users!();
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name).display().to_string();
     let login = Login::new(directory.path(), "/bin/bash");
@@ -97,6 +98,7 @@ fn a_machine_with_dropbear_is_pushed_to() {
 fn any_login_shell_starts_the_script() {
     slow!();
     require!("root", "sshd", "tcsh", "fish", "zsh");
+    own_users!();
     let sshd = Sshd::start();
     let host_key = fs::read_to_string(sshd.dir.path().join("host_key.pub")).unwrap();
     for shell in ["/usr/bin/tcsh", "/usr/bin/fish", "/usr/bin/zsh"] {

@@ -138,7 +138,7 @@ pub fn runs(program: &str, arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// A user of this system, made for a test and gone with it. No password, so only a key lets it in.
+/// A user in the namespace of `own_users!`. No password, so only a key lets it in.
 pub struct Login {
     pub name: String,
     pub home: PathBuf,
@@ -147,6 +147,10 @@ pub struct Login {
 impl Login {
     /// A login below `folder`, which everybody must be able to enter.
     pub fn new(folder: &Path, shell: &str) -> Self {
+        assert!(
+            crate::support::users::are_own(),
+            "start the test with `own_users!()`"
+        );
         static NUMBER: AtomicU32 = AtomicU32::new(0);
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let name = format!("grid{}x{number}", std::process::id());
@@ -179,22 +183,9 @@ impl Login {
 
     /// Lets it use sudo, by this line after its name in sudoers.
     pub fn sudoer(&self, rule: &str) {
-        let file = self.sudoers();
+        let file = Path::new("/etc/sudoers.d").join(&self.name);
         fs::write(&file, format!("{} {rule}\n", self.name)).unwrap();
         fs::set_permissions(&file, fs::Permissions::from_mode(0o440)).unwrap();
         runs("/usr/sbin/visudo", &["-cqf", file.to_str().unwrap()]);
-    }
-
-    fn sudoers(&self) -> PathBuf {
-        Path::new("/etc/sudoers.d").join(&self.name)
-    }
-}
-
-impl Drop for Login {
-    fn drop(&mut self) {
-        let _ = fs::remove_file(self.sudoers());
-        let _ = Command::new("/usr/sbin/userdel")
-            .args(["-f", &self.name])
-            .output();
     }
 }
