@@ -20,6 +20,7 @@ fn nothing_is_restarted_or_built() {
     require!("faketime");
     let fixture = import();
     // Every push looks up an image that is declared by its name. The route gains rules, which only reloads the balancer.
+    // The machine skips a `setup` that differs only in grid's own functions.
     assert_eq!(
         fixture.grid(&["plan"]).stdout(),
         "prepare the image of named
@@ -30,6 +31,10 @@ round 0
     load the image of built (skipped if the machine has it)
     load the image of model (skipped if the machine has it)
     load the image of named (skipped if the machine has it)
+    setup built (skipped if the machine has run it before)
+    setup named (skipped if the machine has run it before)
+    setup shop (skipped if the machine has run it before)
+    setup shop-web (skipped if the machine has run it before)
     start grid-watch
     restart shop-web (new settings)
 request the home page of shop on box
