@@ -76,7 +76,7 @@ fn the_deployed_record_costs_the_same_requests_in_a_larger_mesh() {
         for n in 0..machines {
             text += &format!(
                 "[nodes.m{n}]\ncourier = 'local'\nroot = 'm{n}'\n[services.app{n}]\nnode = 'm{n}'\n\
-                 files = [{{ path = 'port', content = '{n}' }}]\nenv.NUMBER = '{n}'\n"
+                 files = [{{ path = 'port', content = '{n}' }}]\nenv.NUMBER = '{n}'\napply = ['true']\n"
             );
         }
         f.bench.file("mesh.toml", &text);
