@@ -9,9 +9,10 @@ shift
 
 inspect() { NODE_OPTIONS="" node -e "$inspector" -- "$@" 2>/dev/null; }
 # The checksum finds an archive that a power loss has damaged.
-print_record() { printf '%s %s\n' "$key" "$(cksum <"$saved/libraries.tar")"; }
+print_record() { printf '%s %s %s\n' "$key" "$hooks" "$(cksum <"$saved/libraries.tar")"; }
 unpack() {
-	read -r record <"$saved/record" && [ "${record%% *}" = "$key" ] && [ "$record" = "$(print_record)" ] &&
+	read -r saved_key hooks checksum <"$saved/record" && [ "$saved_key" = "$key" ] &&
+		[ "$key $hooks $checksum" = "$(print_record)" ] &&
 		rm -rf node_modules && tar -xpf "$saved/libraries.tar"
 } 2>/dev/null
 # The libraries may be private.
@@ -26,9 +27,10 @@ if unpack; then
 	echo "reusing the libraries of an earlier build"
 else
 	npm ci --ignore-scripts "$@" || exit
+	hooks=$(inspect hooks) || hooks=some
 	pack
 fi
-[ "$(inspect hooks)" != none ] || exit 0
+[ "$hooks" != none ] || exit 0
 npm rebuild "$@" && exit
 # Only `npm ci` leaves out an optional library whose hook fails.
 echo "a library's hook has failed; installing again"
