@@ -39,7 +39,7 @@ pub(crate) enum Action {
     EndSessions,
     /// Counts the keys of Redis, or the messages in the vhosts that the items name.
     Count,
-    /// Lists the copies that restores and moves have replaced.
+    /// Lists the copies that restores and moves have replaced, and those of [`Self::LoadBeside`].
     ListReplaced,
     /// Lists the databases with tables that have the mark of no mesh.
     ListUnmarked,
@@ -79,6 +79,10 @@ pub(crate) enum Action {
     Merge,
     /// Loads a dump into a scratch place, and removes it again.
     Rehearse,
+    /// Loads a dump into a database that only the admin can reach, and prints its name.
+    LoadBeside,
+    /// Drops what an interrupted [`Self::LoadBeside`] has left.
+    Abandon,
     /// Discards the new copy, and reopens the old one. With [`CopyRole::Old`], the service and its accounts stay off.
     Undo,
     /// Switches to the new copy.
@@ -123,6 +127,8 @@ impl Action {
             Self::Load => "load",
             Self::Merge => "merge",
             Self::Rehearse => "rehearse",
+            Self::LoadBeside => "beside",
+            Self::Abandon => "abandon",
             Self::Undo => "undo",
             Self::Finish => "finish",
             Self::Retire => "retire",
@@ -139,6 +145,8 @@ impl Action {
             Self::ListReplaced => "list the replaced copies of",
             Self::ListUnmarked => "search for databases outside",
             Self::Rehearse => "rehearse a restore of",
+            Self::LoadBeside => "load a copy beside",
+            Self::Abandon => "drop the unfinished copy of",
             Self::Shut => "shut the writers out of",
             Self::DumpSchema => "dump the schema for",
             Self::Summarize => "verify",
@@ -217,7 +225,11 @@ impl CopyRole {
 
 /// Names the copies of a transfer. It also names a set-aside directory, so it has only digits and hyphens.
 pub(super) fn new_tag() -> String {
-    let time = jiff::Timestamp::now().strftime("%Y%m%d-%H%M%S");
+    tag_at(jiff::Timestamp::now())
+}
+
+pub(super) fn tag_at(time: jiff::Timestamp) -> String {
+    let time = time.strftime("%Y%m%d-%H%M%S");
     format!("{time}-{:04}", rand::random::<u16>() % 10_000)
 }
 

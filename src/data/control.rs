@@ -235,11 +235,16 @@ impl DataControl<'_> {
         })
     }
 
-    /// The location and size of each replaced copy of `items` that is still kept.
-    pub fn replaced_copies(&self, place: &Place, items: &[Item]) -> Result<Vec<(String, u64)>> {
+    /// The location and size of each further copy of `items`, and whether it was loaded beside the live one.
+    pub fn replaced_copies(
+        &self,
+        place: &Place,
+        items: &[Item],
+    ) -> Result<Vec<(String, u64, bool)>> {
         let parse = |line: &str| {
-            let (bytes, location) = line.strip_prefix("replaced ")?.split_once(' ')?;
-            Some((sanitize(location), bytes.parse().ok()?))
+            let beside = line.strip_prefix("beside ");
+            let (bytes, location) = beside.or(line.strip_prefix("replaced "))?.split_once(' ')?;
+            Some((sanitize(location), bytes.parse().ok()?, beside.is_some()))
         };
         let answer = self.ask(Call::new(Action::ListReplaced, place, items))?;
         Ok(answer.lines().filter_map(parse).collect())

@@ -368,6 +368,7 @@ impl<'a> DataControl<'a> {
             let defects = self.stream(read(Action::Dump), input)?;
             self.refuse_defects(read(Action::Dump), &defects)
         })
+        .map(drop)
     }
 
     fn compare_item(&self, relocation: &Relocation, item: &[Item], tag: &str) -> Result<()> {

@@ -2,6 +2,7 @@
 //!
 //! The old data stays the live copy until every entry has loaded. One commit then decides for all the new copies.
 
+mod beside;
 mod plan;
 
 pub(crate) use self::plan::{Mapping, Plan, Replacement, Selection};
@@ -42,7 +43,7 @@ impl DataControl<'_> {
         }
         self.transfer(ledger, COMMAND, &parts, |ledger, tag| {
             for replacement in replacements {
-                self.load_entry(archive, replacement, tag)?;
+                self.load_entry(archive, replacement, Action::Load, tag)?;
             }
             self.commit(ledger, highest, |data, number| {
                 for replacement in replacements {
@@ -77,7 +78,13 @@ impl DataControl<'_> {
         Ok(highest)
     }
 
-    fn load_entry(&self, archive: &Archive, replacement: &Replacement, tag: &str) -> Result<()> {
+    fn load_entry(
+        &self,
+        archive: &Archive,
+        replacement: &Replacement,
+        action: Action,
+        tag: &str,
+    ) -> Result<String> {
         let Replacement {
             index, place, item, ..
         } = replacement;
@@ -89,7 +96,7 @@ impl DataControl<'_> {
         let is_same = header.mesh == self.mesh.name
             && header.service == self.service.name
             && entry.name == item.name();
-        let call = Call::new(Action::Load, place, std::slice::from_ref(item)).in_transfer(tag);
+        let call = Call::new(action, place, std::slice::from_ref(item)).in_transfer(tag);
         let call = Call {
             is_same,
             parent: replacement.parent.as_deref(),

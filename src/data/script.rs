@@ -217,7 +217,7 @@ fn choose_compression(
     let direction = match request.call.action {
         _ if request.service.traits().compresses_dumps => return Ok(Compression::None),
         Action::Dump => Compression::Output,
-        Action::Load | Action::Merge | Action::Rehearse => Compression::Input,
+        Action::Load | Action::LoadBeside | Action::Merge | Action::Rehearse => Compression::Input,
         _ => return Ok(Compression::None),
     };
     Ok(compression::detect(couriers, target)?.map_or(Compression::None, direction))

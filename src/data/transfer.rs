@@ -149,9 +149,9 @@ impl DataControl<'_> {
         call: Call<'_>,
         description: &str,
         produce: impl FnOnce(&mut dyn Write) -> Result<()>,
-    ) -> Result<()> {
+    ) -> Result<String> {
         self.announce(Phase::Copy, call.place, call.items);
-        self.feed_dump(call, description, produce).map(drop)
+        self.feed_dump(call, description, produce)
     }
 
     /// Decides for the new copies. `relocate` records them under their new number.

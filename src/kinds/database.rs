@@ -20,7 +20,7 @@ pub(crate) use data::{KEYSPACE, data_argument};
 pub(super) use hash_cache::HashCache;
 pub(crate) use session::{PASSWORD_RECEIPT, PASSWORD_REQUEST, Session};
 pub use wants::SqlWants;
-pub(crate) use wants::{Access, DatabaseAccess};
+pub(crate) use wants::{Access, DatabaseAccess, DatabaseName};
 
 use std::collections::{BTreeMap, BTreeSet};
 

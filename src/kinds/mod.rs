@@ -23,7 +23,7 @@ mod variables;
 pub(crate) use client_options::{ClientOptions, TlsDialect};
 pub use custom::{Custom, CustomWants, Variable, WantValue};
 pub use database::SqlWants;
-pub(crate) use database::{Access, DatabaseAccess, data_argument};
+pub(crate) use database::{Access, DatabaseAccess, DatabaseName, data_argument};
 pub(crate) use database::{PASSWORD_RECEIPT, PASSWORD_REQUEST, Session};
 pub(crate) use default_login::RedisInstance;
 pub use exec::{ExecOptions, UserName};

@@ -15,6 +15,8 @@ pub(crate) struct Traits {
     pub contents: Option<&'static str>,
     /// Each consumer has a database, which its migrations change.
     pub has_schemas: bool,
+    /// Encloses a name in SQL.
+    pub identifier_quote: &'static str,
     /// Set if a statement keeps its locks, and goes on, after its client has been killed.
     pub sessions: Option<SessionControl>,
     /// A new server listens only on the loopback interface, until grid opens it.
@@ -64,6 +66,7 @@ impl Provider {
         match self {
             Self::Postgresql(_) => Traits {
                 units: &["postgresql"],
+                identifier_quote: "\"",
                 has_log_files: true,
                 listen_setting: Some("listen-addresses"),
                 sessions: Some(SessionControl {
@@ -77,6 +80,7 @@ impl Provider {
             },
             Self::Mysql(_) => Traits {
                 units: &["mariadb", "mysql", "mysqld"],
+                identifier_quote: "`",
                 listen_setting: Some("bind-address"),
                 sessions: Some(SessionControl {
                     list: "SHOW PROCESSLIST",

@@ -1,5 +1,6 @@
 //! `grid restore`. Nothing changes before the whole archive is verified and has its targets.
 
+pub(crate) mod beside;
 mod health;
 pub(crate) mod recovery;
 mod secrets;
@@ -85,7 +86,7 @@ fn verify(file: File, identity: Identity) -> Result<Archive> {
     )
 }
 
-/// The restore of one archive, under the mesh lock.
+/// The restore of one archive. Replacing data needs the mesh lock.
 pub(crate) struct Restore<'a> {
     control: DataControl<'a>,
     archive: &'a Archive,

@@ -8,7 +8,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::short_list;
 use crate::delivery::Target;
-use crate::kinds::Provider;
+use crate::kinds::{DatabaseName, Provider};
 use crate::mesh::{Mesh, Service};
 use crate::ops::accounts::select::{AccountError, check_plausible};
 use crate::ops::layout::with_running_instances;
@@ -35,6 +35,9 @@ pub struct Arguments {
     /// Log in as the server's administrator
     #[arg(long)]
     admin: bool,
+    /// With --admin: open this PostgreSQL or MySQL database
+    #[arg(long, value_name = "NAME", requires = "admin", value_parser = DatabaseName::new)]
+    database: Option<DatabaseName>,
     /// Use this machine of the provider
     #[arg(long, value_name = "NODE")]
     node: Option<String>,
@@ -78,6 +81,12 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             .or_else(declared)?;
         connect::database(&id.consumer, wants)
     });
+    if arguments.database.is_some() && !service.traits().has_schemas {
+        return Err(CommandError::usage(format!(
+            "--database needs a PostgreSQL or MySQL provider, which {provider} is not"
+        )));
+    }
+    let database = arguments.database.clone().map(String::from).or(database);
     let account = match (&id, loaded) {
         _ if arguments.admin => None,
         (_, Some(account)) => Some(account),

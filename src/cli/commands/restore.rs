@@ -1,5 +1,6 @@
 //! `grid restore`.
 
+mod beside;
 mod recovery;
 
 use std::path::{Path, PathBuf};
@@ -38,6 +39,7 @@ use crate::types::FindingKind;
     grid restore db db.age                  each database goes to the one that its consumer has now\n  \
     grid --env staging restore db db.age    into another environment\n  \
     grid restore app app.age --from web1    the files of one machine, to each of the service's machines\n  \
+    grid restore db db.age --beside         next to the live databases, which stay in use\n  \
     grid restore --all backups              after losing machines or the store\n  \
     grid restore --all s3://b/prod          the same, from a bucket\n\n\
     Verifies the whole archive first, asks before it replaces data, and keeps the replaced data. Writers are shut out \
@@ -65,6 +67,9 @@ pub struct Arguments {
     /// Restore only this database or path of the archive
     #[arg(long, value_name = "NAME")]
     only: Vec<String>,
+    /// Load the databases next to the live ones, for the admin only. Replaces and stops nothing
+    #[arg(long, conflicts_with_all = ["all", "node", "from", "force"])]
+    beside: bool,
     /// Proceed although the restore cannot be rehearsed, or the old data cannot be kept
     #[arg(long)]
     force: bool,
@@ -101,15 +106,21 @@ fn restore_service(
     // Report an unknown name before reading the archive.
     context.work_from(Basis::deployed(&arguments.service));
     let reading = context.reading()?;
-    let (directory, loaded) = (reading.folder, reading.loaded);
-    choose_deployed(context, (&directory, &loaded), &reading.state, name, &[])?;
+    let (directory, loaded) = (&reading.folder, &reading.loaded);
+    let (service, _) = choose_deployed(context, (directory, loaded), &reading.state, name, &[])?;
+    if arguments.beside {
+        beside::require_databases(service)?;
+    }
     context
-        .choose(&directory, loaded.declared(), &arguments.node)
-        .or_else(|_| context.choose(&directory, &loaded.mesh, &arguments.node))?;
+        .choose(directory, loaded.declared(), &arguments.node)
+        .or_else(|_| context.choose(directory, &loaded.mesh, &arguments.node))?;
     let (storage, file) = backup_path::file(&context.ui, file)?;
     let archive = open_archive(&storage, &file, context.identity()?).map_err(failure)?;
+    if arguments.beside {
+        return beside::run(context, arguments, &reading, service, &archive);
+    }
     let wait = arguments.wait.unwrap_or_default();
-    let mut writing = context.writing_to(directory, loaded, "restore", wait)?;
+    let mut writing = context.writing_to(reading.folder, reading.loaded, "restore", wait)?;
     let source = (&storage, file.as_path());
     let result = restore_locked(context, &mut writing, arguments, name, &archive, source);
     let exit = result
@@ -237,16 +248,20 @@ fn goes_to_awaited_machine(
     .hint(format!("pass `--node {running}` or `--node {awaited}`")))
 }
 
-fn confirm_replacement(
-    context: &mut Context,
-    mesh: &str,
-    archive: &RestoredArchive,
-) -> Result<(), CommandError> {
+fn note_skipped(context: &mut Context, mesh: &str, archive: &RestoredArchive) {
     for database in &archive.skipped {
         context.ui.report(FindingKind::Backup.note(format!(
             "{database} is not restored: {mesh} has none of its consumers"
         )));
     }
+}
+
+fn confirm_replacement(
+    context: &mut Context,
+    mesh: &str,
+    archive: &RestoredArchive,
+) -> Result<(), CommandError> {
+    note_skipped(context, mesh, archive);
     let statement = format!(
         "this replaces {} in {mesh} with {}",
         targets(archive),

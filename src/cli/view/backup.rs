@@ -7,6 +7,7 @@ use crate::ops::backup::retention::EmptiedPart;
 use crate::ops::backup::{AcceptedDatabases, SavedArchive};
 use crate::ops::data::DataFailure;
 use crate::ops::restore::RestoredArchive;
+use crate::ops::restore::beside::LoadedCopy;
 use crate::types::{Finding, ServiceName};
 
 /// The result of `grid backup`.
@@ -58,6 +59,17 @@ impl From<Problems> for ProblemsView {
     }
 }
 
+/// A database that was loaded next to the live one, with its commands.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct CopyView {
+    #[serde(flatten)]
+    pub copy: LoadedCopy,
+    /// The shell command that opens it.
+    pub open: String,
+    /// The shell command that drops it.
+    pub drop: String,
+}
+
 /// The result of `grid restore`.
 #[derive(Debug, Default, serde::Serialize, schemars::JsonSchema)]
 pub(crate) struct RestoreView {
@@ -66,6 +78,9 @@ pub(crate) struct RestoreView {
     pub directory: Option<PathBuf>,
     /// The archives that were restored.
     pub archives: Vec<RestoredArchive>,
+    /// With `--beside`: the databases that were loaded.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<CopyView>,
     /// With `--all`: the services that keep live data instead of that in the backup.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub kept: BTreeSet<ServiceName>,

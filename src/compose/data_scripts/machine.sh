@@ -92,5 +92,7 @@ shut | load | merge | undo | finish | retire | preflight | *-consumer | stop-wor
 	lock_directory "$root" || fail "another transfer still runs in $root"
 	;;
 # A rehearsal removes the leftovers of others, and must not delay a restore.
-rehearse) lock_directory "$root/releases" || fail "another rehearsal still runs in $root" ;;
+rehearse | beside | abandon)
+	lock_directory "$root/releases" || fail "another rehearsal, or a restore with --beside, still runs in $root"
+	;;
 esac

@@ -76,7 +76,7 @@ load)
 	if [ "$loads_in_place" ] && [ "$is_forced" ]; then make_room "$items" </dev/null || exit; fi
 	provide_locales && call load new "$items" with-input
 	;;
-preflight) provide_locales && call preflight new "$items" with-input ;;
+preflight | beside) provide_locales && call "$action" new "$items" with-input ;;
 rehearse) call rehearse new "$items" with-input ;;
 shut)
 	# The engine tests the result.

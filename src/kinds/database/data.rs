@@ -27,6 +27,7 @@ const POSTGRESQL_ACTIONS: &str = concat!(
     include_str!("../postgresql/data/timestamps.sh"),
     include_str!("../postgresql/data/restore.sh"),
     include_str!("../postgresql/data/switch.sh"),
+    include_str!("../postgresql/data/beside.sh"),
     "run_action\n",
 );
 
@@ -40,6 +41,7 @@ const MYSQL_ACTIONS: &str = concat!(
     include_str!("../mysql/data/scratch.sh"),
     include_str!("../mysql/data/references.sh"),
     include_str!("../mysql/data/swap.sh"),
+    include_str!("../mysql/data/beside.sh"),
     include_str!("../mysql/data.sh"),
 );
 

@@ -14,7 +14,7 @@ use crate::types::{FindingKind, NodeName, ServiceName, parallel};
 
 const MAX_PARALLEL_QUERIES: usize = 8;
 
-/// Data that a restore or a move has replaced, and that still takes space.
+/// Data that a restore or a move has replaced, or that was loaded beside the live data, and still takes space.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema)]
 pub(crate) struct ReplacedCopy {
     /// The provider, or the service with `persist`.
@@ -25,6 +25,8 @@ pub(crate) struct ReplacedCopy {
     pub location: String,
     /// The size.
     pub bytes: u64,
+    /// Whether `grid restore --beside` has loaded it.
+    pub is_beside: bool,
 }
 
 /// The time of the last complete backup of each service that has data.
@@ -103,11 +105,12 @@ fn query(
     let found = found
         .map_err(|error| (access.note)(FindingKind::Data.note(error)))
         .unwrap_or_default();
-    let copy = |(location, bytes)| ReplacedCopy {
+    let copy = |(location, bytes, is_beside)| ReplacedCopy {
         service: service.name.clone(),
         node: place.node.clone(),
         location,
         bytes,
+        is_beside,
     };
     found.into_iter().map(copy).collect()
 }

@@ -7,6 +7,8 @@
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/database/two-servers.sh
 . "$BEDS/support/database/two-servers.sh"
+# shellcheck source=tests/beds/support/database/beside.sh
+. "$BEDS/support/database/beside.sh"
 mkdir "$B/db2"
 mount -t tmpfs -o size=700m,mode=755 tmpfs "$B/db2"
 start_server db1
@@ -56,6 +58,12 @@ END
     rm "$B/db2/filler"
     seen "a restore stopped before it filled the disk of a $route server's write-ahead log"
   done
+  leave_free 300
+  grid 1 restore db "$B/growing.age" --beside
+  says 'the load was stopped: less than 256 MiB is left'
+  has_total shop 2
+  expect '' side_databases db2 'copy|try'
+  rm "$B/db2/filler"
   # From here on grid cannot see the disk, as with a managed server.
   ln -s /bin/false "$B/db2/bin/df"
 fi
@@ -66,6 +74,16 @@ as shop "CREATE TABLE ballast AS SELECT seq, repeat(md5(concat(seq)), 30) AS tex
 grid 0 backup db "$B/large.age"
 as shop 'DROP TABLE ballast'
 order shop 1
+if [ "$KIND" = mysql ]; then
+  leave_free 280
+  grid 1 restore db "$B/large.age" --beside
+  says 'less than 256 MiB is left'
+  has_total shop 4
+  expect '' side_databases db2 'copy|try'
+  rm "$B/db2/filler"
+fi
+seen "a load beside the live data left the disk its reserve"
+
 # The write-ahead log keeps its size from here on, so that only tables find the disk full.
 [ "$KIND" = mysql ] || admin db2 CHECKPOINT
 leave_free 30
@@ -91,3 +109,30 @@ grid 0 restore db "$B/large.age" --yes
 has_total shop 2
 expect 60000 as shop 'SELECT count(*) FROM ballast'
 seen "the phase outlasted an unreachable machine, and the next restore succeeded"
+
+# Stalls the input of a load after its first rows, so that a signal finds it unfinished.
+cp "$B/route" "$B/route.before"
+cat >"$B/route.stalled" <<END
+{ head -c 8000000; while [ -e "$B/stall" ]; do sleep 0.1; done; cat; } | sh "$B/route.before" "\$@"
+END
+is_loading() { [ "$(side_databases db2 try)" ]; }
+for signal in TERM KILL; do
+  cp "$B/route.stalled" "$B/route"
+  touch "$B/stall"
+  "$GRID" --mesh "$MESH" restore db "$B/large.age" --beside >"$OUT" 2>&1 </dev/null &
+  loader=$!
+  within 120 is_loading
+  cp "$B/route.before" "$B/route.next" && mv "$B/route.next" "$B/route"
+  order shop 0
+  if [ $signal = KILL ]; then grid 0 rotate db/shop && grid 0 push --behind; fi
+  kill -$signal $loader
+  rm "$B/stall"
+  ! wait $loader 2>/dev/null || fail "an interrupted load succeeded"
+  expect '' side_databases db2 copy
+  [ $signal = KILL ] || expect '' side_databases db2 try
+done
+restore_beside "$B/large.age"
+expect 60000 in_copy 'SELECT count(*) FROM ballast'
+expect "$copy" side_databases db2 'copy|try'
+has_total shop 2
+seen "a load beside the live data delayed neither a writer nor a rotation, and an interrupted one left no copy"

@@ -10,6 +10,8 @@
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/database/two-servers.sh
 . "$BEDS/support/database/two-servers.sh"
+# shellcheck source=tests/beds/support/database/beside.sh
+. "$BEDS/support/database/beside.sh"
 start_server db1
 start_server db2
 # Gives `as` the credentials of an outside account.
@@ -52,8 +54,17 @@ if [ "$KIND" = postgresql ]; then
 fi
 
 order shop 10
+restore_beside "$B/db.age"
+expect 2 in_copy 'SELECT sum(n) FROM orders'
+[ "$KIND" = postgresql ] || expect 0 admin db1 "SELECT COUNT(*) FROM (SELECT EVENT_SCHEMA AS s FROM information_schema.EVENTS
+  UNION SELECT TRIGGER_SCHEMA FROM information_schema.TRIGGERS) objects WHERE s = '$copy'"
+grid 0 status --probe --exit-code
+matches "restored copy of db on db1: (database )?$copy"
+grid 0 backup db "$B/with-copy.age" --verify
+silent "$copy"
 grid 0 rotate db/shop
 grid 0 push --behind
+for consumer in shop reports laptop/admin; do is_kept_from_copy $consumer; done
 
 head -c -20 "$B/db.age" >"$B/cut.age"
 grid 1 restore db "$B/cut.age" --yes
@@ -63,6 +74,10 @@ GRID_IDENTITY=$B/other.key grid 8 restore db "$B/db.age" --yes
 says 'other recipients'
 grid 2 restore db "$B/db.age"
 has_total shop 22
+copy_table_back
+# Only a superuser of PostgreSQL keeps the trigger from doubling the row.
+if [ "$KIND$SETTINGS" = postgresql ]; then has_total shop 2; else has_total shop 4; fi
+order shop 10
 kill_at switching restore db "$B/db.age" --yes
 is_refused shop || fail "a writer logged in during the restore"
 grid 6 status --exit-code
@@ -74,6 +89,11 @@ says 'replaced copy of db on db1'
 has_total shop 2
 outside_accounts_work 2
 seen "a damaged archive changed nothing, and the next push finished a killed restore after a rotation"
+
+expect 2 in_copy 'SELECT sum(n) FROM orders'
+paste_command "$drop" >"$OUT" 2>&1 || fail "the printed command did not drop the copy"
+expect '' side_databases db1 'copy|try'
+seen "only the admin reached a copy beside the live data, which gave a table back and outlasted a rotation and a restore"
 
 sed 's/services.shop/services.store/; /services.reports/,$d' -i.before "$MESH/mesh.toml"
 grid 4 push --behind
@@ -196,6 +216,9 @@ grid 1 --env staging restore db "$B/db.age" --yes
 says 'belongs to grid.bed.db'
 stage 'database = "staging_shop"' staging_shop
 grid 0 --env staging push --all --accept-data shop
+grid 0 --env staging restore db "$B/db.age" --beside --only shop --json
+matches '"name": "staging_shop.copy-'
+says '"open": "grid connect db --admin --node db1 --env staging --database staging_shop.copy-'
 "$GRID" --mesh "$MESH" backup db 2>"$OUT" | "$GRID" --mesh "$MESH" --env staging restore db - --yes >>"$OUT" 2>&1 || fail "the pipe failed"
 order staging/shop 100
 has_total staging/shop 202

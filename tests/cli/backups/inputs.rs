@@ -111,3 +111,20 @@ fn only_a_plain_path_counts_as_part_of_a_persistent_directory() {
             .prints("does not persist that path");
     }
 }
+
+#[test]
+fn only_databases_are_restored_beside_the_live_data() {
+    let bench = with_data("");
+    bench.grid(&["backup", "app", "app.age"]).exits(0);
+    bench
+        .grid(&["restore", "app", "app.age", "--beside", "--yes"])
+        .exits(2)
+        .prints("--beside needs a PostgreSQL or MySQL provider, which app is not");
+    for arguments in [
+        ["restore", "--all", "backups", "--beside"].as_slice(),
+        &["restore", "app", "app.age", "--beside", "--force"],
+    ] {
+        bench.grid(arguments).exits(2).prints("cannot be used with");
+    }
+    assert_data(&bench, "m", "first");
+}

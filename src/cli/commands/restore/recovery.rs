@@ -214,6 +214,7 @@ fn conclude(
             message: problem.message,
         }));
         let view = RestoreView {
+            copies: Vec::new(),
             findings: [context.ui.findings(), pushed.services.findings.clone()].concat(),
             directory: Some(directory.path.clone()),
             archives: report.archives,

@@ -39,8 +39,13 @@ pub(super) fn print(
             location,
             ..
         } = copy;
+        let origin = if copy.is_beside {
+            "restored"
+        } else {
+            "replaced"
+        };
         context.ui.result(&Line::of(format!(
-            "replaced copy of {service} on {node}: {location} ({})",
+            "{origin} copy of {service} on {node}: {location} ({})",
             bytes(copy.bytes)
         )))?;
     }

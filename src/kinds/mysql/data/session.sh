@@ -83,8 +83,8 @@ objects_of() {
 	case $1 in VIEW) column=TABLE_SCHEMA ;; *) column=$1_SCHEMA ;; esac
 	echo "information_schema.$1S WHERE $(is_named "$column" "$2")"
 }
-# Matches the names of scratch databases and replaced copies.
-side_copy="'[.](new|old|try)-[0-9-]+\$'"
+# Matches the names of scratch databases, replaced copies and those of `--beside`.
+side_copy="'[.]((new|old|try)-|copy-[0-9]{8}-[0-9]{6}-)[0-9-]+\$'"
 
 key() { echo "LEFT(SHA2('$mark $db', 256), 32)"; }
 marks="CREATE DATABASE IF NOT EXISTS _grid; CREATE TABLE IF NOT EXISTS _grid.marks (type VARBINARY(8),

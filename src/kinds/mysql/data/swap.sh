@@ -193,6 +193,9 @@ commit_swap() {
 
 on_replaced() {
 	relax_session
-	copies=$(side_copies old) || return
-	for kept in $copies; do sql "SELECT CONCAT('replaced ', $(size_of "$kept"), ' database $kept')" || return; done
+	copies=$(side_copies 'old|copy') || return
+	for kept in $copies; do
+		case $kept in "$stem".old-*) origin=replaced ;; *) origin=beside ;; esac
+		sql "SELECT CONCAT('$origin ', $(size_of "$kept"), ' database $kept')" || return
+	done
 }

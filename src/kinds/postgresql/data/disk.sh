@@ -4,11 +4,15 @@
 reserve_mib=256
 too_full="less than $reserve_mib MiB is left on the disk of the write-ahead log,"
 too_full="$too_full and PostgreSQL stops when that disk is full"
-fail_below_reserve='NR == 2 && $4 < reserve * 1024 { exit 1 }'
+fail_below_reserve='NR > 1 && $4 < reserve * 1024 { exit 1 }'
 drop_largest="SELECT format('DROP TABLE IF EXISTS %s CASCADE', o.oid::regclass)
 	FROM $relations AND relkind = 'r' ORDER BY pg_total_relation_size(o.oid) DESC LIMIT 10 \\gexec"
 # Fails unless the server can write a mebibyte. DROP DATABASE makes a checkpoint, which stops a server that cannot.
 require_room="CREATE TEMP TABLE room AS SELECT repeat('x', 1024) FROM generate_series(1, 1024); DROP TABLE room"
+
+# Extends the reserve to the disk of the tables, for a load during which the application writes.
+tables=""
+watch_tables() { tables=base/ too_full="less than $reserve_mib MiB is left on a disk of the server"; }
 
 # Runs the load "$@", and stops it at the reserve. Only a superuser sees the disk.
 within_reserve() {
@@ -33,7 +37,7 @@ within_reserve() {
 
 has_reserve() {
 	if [ -d "$wal" ]; then
-		df -Pk "$wal" 2>/dev/null | awk -v reserve=$reserve_mib "$fail_below_reserve"
+		df -Pk "$wal" ${tables:+"${wal%pg_wal/}$tables"} 2>/dev/null | awk -v reserve=$reserve_mib "$fail_below_reserve"
 	else
 		[ "$(check_disk_on_server $reserve_mib)" != 38000 ]
 	fi
@@ -45,7 +49,7 @@ check_disk_on_server() {
 	sql "SHOW is_superuser \\gset
 		\\if :is_superuser
 		\\set ON_ERROR_STOP off
-		COPY (SELECT WHERE false) TO PROGRAM 'df -Pk pg_wal/ | awk -v reserve=$1 ''$fail_below_reserve''';
+		COPY (SELECT WHERE false) TO PROGRAM 'df -Pk pg_wal/ $tables | awk -v reserve=$1 ''$fail_below_reserve''';
 		\\echo :SQLSTATE
 		\\endif" 2>/dev/null
 }

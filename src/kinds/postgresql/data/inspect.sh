@@ -70,7 +70,7 @@ batch_unmarked() (
 	candidates=$(sql "SELECT CASE WHEN strpos(datname, chr(10)) > 0 THEN 'unmarked ' || translate(datname, chr(10), '?')
 		ELSE 'dbname=''' || replace(replace(datname, chr(92), repeat(chr(92), 2)), '''', chr(92) || '''') || '''' END
 		FROM pg_database WHERE datallowconn AND NOT datistemplate AND has_database_privilege(oid, 'CONNECT')
-		AND datname !~ '[.](new|old|try)-[0-9-]+\$' AND NOT EXISTS (SELECT FROM $roles
+		AND datname !~ '[.]((new|old|try)-|copy-[0-9]{8}-[0-9]{6}-)[0-9-]+\$' AND NOT EXISTS (SELECT FROM $roles
 			WHERE comment ~ '^grid[.]' AND (roles.oid = datdba OR split_part(comment, ' ', 3) = datname))
 		ORDER BY datname") || exit
 	printf '%s\n' "$candidates" | while IFS= read -r candidate; do
@@ -86,9 +86,9 @@ batch_unmarked() (
 batch_replaced() { each_database print_replaced | batch_session; }
 # shellcheck disable=SC2031 # each_database sets it
 print_replaced() {
-	printf '%s\n' "\\set stem '$stem'" "SELECT 'replaced',
+	printf '%s\n' "\\set stem '$stem'" "SELECT CASE part[2] WHEN 'old' THEN 'replaced' ELSE 'beside' END,
 		coalesce(CASE WHEN has_database_privilege(oid, 'CONNECT') THEN pg_database_size(oid) END, 0), datname
-		FROM pg_database WHERE substring(datname FROM '^(.*)[.]old-[0-9-]+\$') = :'stem' ORDER BY datname;"
+		FROM pg_database, regexp_match(datname, '^(.*)[.](old|copy)-[0-9-]+\$') part WHERE part[1] = :'stem' ORDER BY datname;"
 }
 
 # A dump under another application name shows by the statement with which pg_dump reads a table.
