@@ -110,16 +110,20 @@ has_total shop 2
 expect 60000 as shop 'SELECT count(*) FROM ballast'
 seen "the phase outlasted an unreachable machine, and the next restore succeeded"
 
+# The dump exceeds every buffer on its way, even if it is compressed.
+as shop "DROP TABLE ballast; CREATE TABLE ballast (filler text);
+  $(head -c 18000000 /dev/urandom | base64 -w 60000 | sed "s/.*/INSERT INTO ballast VALUES ('&');/")"
+grid 0 backup db "$B/noise.age"
 # Stalls the input of a load after its first rows, so that a signal finds it unfinished.
 cp "$B/route" "$B/route.before"
 cat >"$B/route.stalled" <<END
-{ head -c 8000000; while [ -e "$B/stall" ]; do sleep 0.1; done; cat; } | sh "$B/route.before" "\$@"
+{ head -c 2000000; while [ -e "$B/stall" ]; do sleep 0.1; done; cat; } | sh "$B/route.before" "\$@"
 END
 is_loading() { [ "$(side_databases db2 try)" ]; }
 for signal in TERM KILL; do
   cp "$B/route.stalled" "$B/route"
   touch "$B/stall"
-  "$GRID" --mesh "$MESH" restore db "$B/large.age" --beside >"$OUT" 2>&1 </dev/null &
+  "$GRID" --mesh "$MESH" restore db "$B/noise.age" --beside >"$OUT" 2>&1 </dev/null &
   loader=$!
   within 120 is_loading
   cp "$B/route.before" "$B/route.next" && mv "$B/route.next" "$B/route"
@@ -131,8 +135,8 @@ for signal in TERM KILL; do
   expect '' side_databases db2 copy
   [ $signal = KILL ] || expect '' side_databases db2 try
 done
-restore_beside "$B/large.age"
-expect 60000 in_copy 'SELECT count(*) FROM ballast'
+restore_beside "$B/noise.age"
+expect 400 in_copy 'SELECT count(*) FROM ballast'
 expect "$copy" side_databases db2 'copy|try'
 has_total shop 2
 seen "a load beside the live data delayed neither a writer nor a rotation, and an interrupted one left no copy"
