@@ -25,7 +25,7 @@ pub type FilesByPath<'a> = BTreeMap<&'a ReleasePath, &'a FileEntry>;
 pub struct Parts<'a> {
     /// The declared files.
     pub own: FilesByPath<'a>,
-    /// The step scripts.
+    /// The step scripts, and the drop-ins that grid adds to units.
     pub commands: FilesByPath<'a>,
     /// The grant list, and the empty list used on removal.
     pub list: FilesByPath<'a>,
@@ -48,7 +48,7 @@ impl<'a> Parts<'a> {
             let path = file.path.as_str();
             let part = if Some(&file.path) == list || path == empty {
                 &mut in_list
-            } else if path.starts_with(&commands) {
+            } else if path.starts_with(&commands) || file.numbers_first_copy() {
                 &mut in_commands
             } else if is_bound
                 && (path.starts_with(&bindings) || environments.iter().any(|file| path == file))

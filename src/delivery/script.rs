@@ -88,6 +88,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/overlap.sh"),
     include_str!("receive/holds.sh"),
     include_str!("receive/processes.sh"),
+    include_str!("receive/scale.sh"),
     include_str!("receive/crashes.sh"),
     include_str!("receive/jobs.sh"),
     include_str!("receive/watches.sh"),

@@ -29,7 +29,7 @@ pub(crate) use model::variables::Variables;
 pub(crate) use model::{
     Become, BecomePassword, Consumption, CourierKind, FileContent, FileDeclaration, FileMode,
     FilePath, Hold, Limits, Move, Node, Owner, Provides, Resources, SITE_SERVICE, SecretSource,
-    Service, Signals, application, caches, drain, engine_option, env_text, firewall, image,
+    Service, Signals, application, caches, copies, drain, engine_option, env_text, firewall, image,
     is_generated_service, links, notify, persist, runtime, setup, supervisor, tunnel, web,
 };
 pub use model::{Mesh, Recipient};

@@ -13,6 +13,7 @@ use serde::Serialize;
 use crate::delivery::invocation::Invocation;
 use crate::delivery::{Couriers, Secrets, Target};
 use crate::mesh::application::ProcessName;
+use crate::mesh::copies::{copy_name, parse_copy_name};
 use crate::state::Release;
 use crate::types::shell::ShellScript;
 use crate::types::{MeshName, NodeName, ServiceName};
@@ -77,6 +78,9 @@ pub(crate) struct ProcessStatus {
     pub service: ServiceName,
     /// The name in `run`.
     pub process: ProcessName,
+    /// The number of the copy, from 2. Absent for the first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copy: Option<u8>,
     /// The state according to systemd.
     pub state: ProcessState,
     /// The number of automatic restarts since the service was last applied or the machine started.
@@ -87,6 +91,12 @@ pub(crate) struct ProcessStatus {
     /// The last finished run of a scheduled process.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_run: Option<JobRun>,
+}
+
+impl ProcessStatus {
+    pub fn name(&self) -> String {
+        copy_name(&self.process, self.copy.unwrap_or(1))
+    }
 }
 
 /// A finished run of a scheduled process.
@@ -193,6 +203,8 @@ fn properties(lines: &[String]) -> Properties<'_> {
 struct Unit {
     service: ServiceName,
     process: ProcessName,
+    /// `None` for the first.
+    copy: Option<u8>,
     /// The unit's name without `.service`.
     stem: String,
 }
@@ -204,10 +216,12 @@ fn units(prefix: &str, release: &Release) -> Vec<Unit> {
         .flat_map(|service| service.files.iter());
     let paths = files.filter_map(|file| file.install.as_ref()?.as_str().strip_suffix(".service"));
     let unit = |path: &str| {
-        let (service, process) = path.strip_prefix(prefix)?.split_once('.')?;
+        let (service, name) = path.strip_prefix(prefix)?.split_once('.')?;
+        let (process, copy) = parse_copy_name(name)?;
         Some(Unit {
             service: service.parse().ok()?,
-            process: process.parse().ok()?,
+            process,
+            copy: (copy > 1).then_some(copy),
             stem: path.rsplit('/').next()?.to_owned(),
         })
     };
@@ -272,6 +286,7 @@ impl Unit {
             last_run,
             service: self.service,
             process: self.process,
+            copy: self.copy,
             state,
             restarts: hangs.saturating_add(count("NRestarts").unwrap_or(0)),
             hangs: NonZeroU32::new(hangs),

@@ -18,7 +18,7 @@ use crate::mesh::Service;
 use crate::state::deployment::RestartHalt;
 use crate::state::former_inputs::MIN_GENERATED_BYTES;
 use crate::state::manifest::{FileEntry, Manifest, ServiceManifest};
-use crate::state::steps::{Effect, GENERATED_SCRIPTS, INPUTS_FILE};
+use crate::state::steps::{Effect, GENERATED_SCRIPTS, INPUTS_FILE, STOP};
 use crate::types::{Digest, NodeName, ServiceName};
 
 /// The restarts of one service that can wait.
@@ -149,7 +149,9 @@ fn can_wait(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
 /// reload them by itself.
 pub(super) fn restarted_services(old: &Manifest, new: &Manifest) -> BTreeSet<ServiceName> {
     let changed = new.services.iter().filter(|(name, new)| {
-        let old = old.services.get(*name).filter(|old| old != new);
+        // The units of `run` may arrive and leave without a restart.
+        let old = old.services.get(*name);
+        let old = old.filter(|old| old != new && new.command(name, STOP.name).is_none());
         old.is_some_and(|old| {
             let [old, new] = [old, *new].map(|service| Parts::of(name, service, false).own);
             old != new
@@ -170,7 +172,7 @@ fn is_input(name: &ServiceName, service: &ServiceManifest, file: &FileEntry) -> 
     let is_generated = service.former_inputs.is_some()
         || service.command(name, INPUTS_FILE).is_some()
         || file.size > MIN_GENERATED_BYTES;
-    command.is_none_or(|command| {
+    command.map_or(!file.numbers_first_copy(), |command| {
         let is_script = GENERATED_SCRIPTS.contains(&command)
             || ["test", "secure", "check", "stop", "remove"].contains(&command);
         Effect::of(command) != Effect::None && !(is_script && is_generated)

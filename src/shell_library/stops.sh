@@ -38,7 +38,7 @@ print_kills() {
 		$(printf 'UNIT=%s\n' "$@") 2>/dev/null | cut -d: -f1); do
 		# A job has a timeout of its own.
 		! grep -qsx Type=oneshot "/etc/systemd/system/$unit" || continue
-		since=${unit%.service}
+		since=${unit%.service} && since=${since%_*}
 		printf '%s;\t%s\n' "grid-note: warning(process): $unit was killed, because it had not stopped in time" \
 			"\`run.${since##*.}.systemd.Service.TimeoutStopSec\` gives it longer"
 	done

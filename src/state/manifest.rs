@@ -74,7 +74,8 @@ pub struct ServiceManifest {
     /// A counter that is incremented to reload an unchanged grant list.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub reloads: u32,
-    /// The digest under which the machine has applied these inputs, if an earlier release of grid computed another one.
+    /// The digest under which the machine has applied these inputs, if that was with another `stopped` or an earlier
+    /// release of grid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_as: Option<Digest>,
     /// For a service that grid 0.1 composed: the digest that its file `inputs` would have. The store derives it.

@@ -21,7 +21,7 @@ pub(crate) mod masks;
 pub(crate) mod notes;
 mod packed_files;
 pub(crate) mod persist;
-mod processes;
+pub(crate) mod processes;
 pub(crate) mod release;
 pub(crate) mod sent;
 pub(crate) mod step_inputs;

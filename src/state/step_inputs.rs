@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::manifest::{FileEntry, ServiceManifest, Step};
-use super::steps::{Effect, GENERATED_SCRIPTS, INPUTS_FILE};
+use super::steps::{Effect, GENERATED_SCRIPTS, INPUTS_FILE, STOP, STOPPED_MARKER};
 use crate::types::{Digest, ServiceName};
 
 /// The text of [`INPUTS_FILE`]: the declared `apply`, and the variables of the script that opens a server.
@@ -43,20 +43,40 @@ pub(crate) fn restart_causes<'a>(
         }
     }
     after.retain(|path, file| before.remove(path) != Some(file));
-    let files: Vec<_> = after.into_values().chain(before.into_values()).collect();
+    let files = after.into_values().chain(before.into_values());
+    let files = files.filter(|file| !follows_stopped(name, [old, new], file));
+    let files: Vec<_> = files.collect();
     (is_requested || !files.is_empty()).then_some(files)
 }
 
-/// The digest that the machine knows for the inputs of `new`, if `held` has the same inputs under a former digest.
+/// Whether `file` arrives or leaves through a change of `stopped`, for which the machine starts or stops only its unit.
+fn follows_stopped(name: &ServiceName, releases: [&ServiceManifest; 2], file: &FileEntry) -> bool {
+    let is_affected = match file.unit() {
+        Some((process, _)) => releases.iter().any(|one| one.stops_process(name, &process)),
+        None => (file.path.as_str().strip_prefix("commands/"))
+            .and_then(|path| path.split_once('/'))
+            .is_some_and(|(_, command)| command.starts_with(STOPPED_MARKER)),
+    };
+    let has_file = |one: &&ServiceManifest| one.files.iter().any(|other| other.path == file.path);
+    let has_processes = |one: &&ServiceManifest| one.command(name, STOP.name).is_some();
+    is_affected && !releases.iter().all(has_file) && releases.iter().all(has_processes)
+}
+
+/// The digest that the machine knows for the inputs of `new`, if those have another one but cause no restart.
 pub(crate) fn inherited_digest(
     name: &ServiceName,
     held: &ServiceManifest,
     new: &ServiceManifest,
 ) -> Option<Digest> {
-    let is_migrated = held.former_inputs.is_some() && new.command(name, INPUTS_FILE).is_some();
-    let former = || is_migrated.then(|| ServiceInputs::of(name, held).applies.digest());
-    let digest = held.applied_as.or_else(former);
-    digest.filter(|_| restart_causes(name, held, new).is_none())
+    if restart_causes(name, held, new).is_some() {
+        return None;
+    }
+    if held.files == new.files {
+        return held.applied_as;
+    }
+    let digest = |service| ServiceInputs::of(name, service).applies.digest();
+    let known = held.applied_as.unwrap_or_else(|| digest(held));
+    (known != digest(new)).then_some(known)
 }
 
 pub(crate) struct ServiceInputs<'a> {
@@ -105,6 +125,7 @@ impl<'a> ServiceInputs<'a> {
                 Some(Effect::None) => continue,
                 Some(Effect::Load) => &mut inputs.loads,
                 Some(Effect::Check) => &mut inputs.others,
+                _ if file.is_for_copies() => &mut inputs.others,
                 _ if list.is_some_and(|list| list.path == file.path) => &mut inputs.loads,
                 _ => &mut inputs.applies,
             };

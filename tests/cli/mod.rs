@@ -10,6 +10,7 @@ mod commands;
 mod completions;
 mod connect;
 mod copied_secrets;
+mod copies;
 mod data_edits;
 mod dependencies;
 mod diff;

@@ -7,6 +7,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::list;
 use crate::mesh::application::unit_prefix;
+use crate::mesh::copies::parse_copy_name;
 use crate::ops::layout::with_running_instances;
 use crate::ops::processes::JournalQuery;
 use crate::ops::store::Basis;
@@ -39,7 +40,7 @@ pub struct Arguments {
     /// Show only the last N lines of each machine. Default without --since: 100
     #[arg(short = 'n', long, value_name = "N")]
     lines: Option<u32>,
-    /// Show only this process
+    /// Show only this process, or one of its copies, like worker_2
     #[arg(long, value_name = "NAME")]
     process: Option<String>,
 }
@@ -72,6 +73,10 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         )));
     }
     let prefix = unit_prefix(&mesh.name, name);
+    let copies = |process| {
+        let names = service.copy_names(process);
+        names.map(|copy| format!("{prefix}{copy}.service"))
+    };
     let units = match &arguments.process {
         Some(process)
             if units.contains(&format!("{process}.service"))
@@ -79,7 +84,14 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         {
             vec![format!("{process}.service")]
         }
-        Some(process) if processes.contains_key(process.as_str()) => {
+        // The pattern covers the copies that have been removed.
+        Some(process) if let Some((process, _)) = processes.get_key_value(process.as_str()) => {
+            let earlier = format!("{prefix}{process}_*.service");
+            copies(process).chain([earlier]).collect()
+        }
+        Some(process)
+            if parse_copy_name(process).is_some_and(|(name, _)| processes.contains_key(&name)) =>
+        {
             vec![format!("{prefix}{process}.service")]
         }
         Some(process) => {
@@ -96,6 +108,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
                     .contains(&"postgresql.service".to_owned())
                     .then(|| "postgresql@*".to_owned()),
             );
+            units.extend(processes.keys().flat_map(|process| copies(process).skip(1)));
             units.push(format!("{prefix}*"));
             units.push(prefix.replacen("grid", "grid-overlap", 1) + "*");
             units

@@ -8,6 +8,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::Exit;
 use crate::cli::output::phrases::bytes;
 use crate::cli::ui::{Line, TextStyle};
+use crate::mesh::copies::copy_name;
 use crate::ops::processes::ProcessState;
 use crate::ops::processes::listing::{ListedProcess, list, parse_time};
 use crate::ops::store::Basis;
@@ -89,8 +90,9 @@ fn row(process: &ListedProcess, now: Timestamp) -> Vec<Line> {
             None => run.result.clone(),
         });
     let (state, word) = (process.state, process.state.word());
+    let name = copy_name(&process.process, process.copy.unwrap_or(1));
     vec![
-        Line::of(format!("{}.{}", process.service, process.process)),
+        Line::of(format!("{}.{name}", process.service)),
         Line::of(&process.node),
         if state.is_healthy() || state == ProcessState::Stopped {
             Line::of(word)

@@ -57,7 +57,7 @@ pub struct Arguments {
     /// Continue halted rollouts. Without machines, implies --behind
     #[arg(long)]
     resume: bool,
-    /// Deliver only accounts, secrets and `stopped`, to the deployed services. Without machines, implies --behind
+    /// Deliver only accounts, secrets, `stopped` and `count`, to the deployed services. Without machines, implies --behind
     #[arg(long, conflicts_with_all = ["resume", "take_over", "migrate", "retire_balancer"])]
     pub(super) keep_versions: bool,
     /// With --keep-versions: also deliver the checkout's machines, routes, `encrypt` and addresses of managed providers

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 /// Terms of the manual and of other tools that are not top-level commands.
-const TERMS: [(&str, &str); 8] = [
+const TERMS: [(&str, &str); 9] = [
     ("deploy", "`grid push --all` deploys every machine"),
     (
         "flush",
@@ -28,6 +28,10 @@ const TERMS: [(&str, &str); 8] = [
     (
         "run",
         "`grid run SERVICE -- ls` runs a command of a service",
+    ),
+    (
+        "scale",
+        "set `run.PROCESS.count`, and run `grid push --keep-versions`",
     ),
     (
         "stop",

@@ -48,6 +48,8 @@ stop_matching() {
 		others="$others $unit"
 	done
 	[ -z "$others" ] || output=$(systemctl stop $others 2>&1) || fail "$output" "failed to stop$others"
+	# The receiver has kept these copies for the stop.
+	for unit in $others; do rm -f "/run/systemd/system/$unit"; done
 }
 
 # Each socket copies its unit file to /run when it starts.

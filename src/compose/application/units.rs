@@ -1,13 +1,15 @@
 //! The systemd units of `run`, and the scripts that control them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use std::fmt::{Display, Write as _};
 use std::path::Path;
 
 use super::{Context, ShellScript};
 use crate::mesh::application::{Process, ProcessName, SocketAddress, UnitSection, unit_prefix};
+use crate::mesh::copies::copy_name;
 use crate::mesh::{Node, Service};
 use crate::shell_library;
+use crate::state::processes::FIRST_COPY_FILE;
 use crate::types::{MeshName, shell};
 
 /// Protects the system without getting in the way of an ordinary application, which writes where its user may.
@@ -57,8 +59,28 @@ impl Units<'_> {
     pub fn files(&self) -> Vec<(String, String)> {
         let processes = self.processes();
         processes
-            .flat_map(|(name, process)| self.files_of(name, process))
+            .flat_map(|(name, process)| [self.files_of(name, process), self.copies(name, process)])
+            .flatten()
             .collect()
+    }
+
+    /// The number of a worker's first copy, and the units of the others. The first copy does not depend on `count`.
+    fn copies(&self, name: &ProcessName, process: &Process) -> Vec<(String, String)> {
+        if !self.service.can_have_copies(name) {
+            return Vec::new();
+        }
+        let number = |copy| match self.container {
+            Some(_) => format!("[Service]\n{}", super::container::number(process, copy)),
+            None => format!("[Service]\nEnvironment=GRID_COPY={copy}\n"),
+        };
+        let mut files = vec![(self.unit(name, "service") + FIRST_COPY_FILE, number(1))];
+        for copy in 2..=self.service.count(name) {
+            let label = copy_name(name, copy);
+            let unit = self.service_unit(self.context, (name, copy), process, None);
+            let text = format!("{}{unit}\n{}", self.head(&label), number(copy));
+            files.push((self.unit(&label, "service"), text));
+        }
+        files
     }
 
     pub(super) fn processes(&self) -> impl Iterator<Item = (&ProcessName, &Process)> {
@@ -94,8 +116,13 @@ impl Units<'_> {
         unit_prefix(self.mesh, &self.service.name)
     }
 
-    fn unit(&self, process: &ProcessName, kind: &str) -> String {
+    fn unit(&self, process: impl Display, kind: &str) -> String {
         format!("{}{process}.{kind}", self.prefix())
+    }
+
+    fn head(&self, process: impl Display) -> String {
+        let (service, mesh) = (&self.service.name, self.mesh);
+        format!("[Unit]\nDescription={process} of {service} in the mesh {mesh}\n")
     }
 
     /// The calendar event, if this machine has the process's timer.
@@ -106,13 +133,10 @@ impl Units<'_> {
     }
 
     fn files_of(&self, name: &ProcessName, process: &Process) -> Vec<(String, String)> {
-        let head = format!(
-            "[Unit]\nDescription={name} of {} in the mesh {}\n",
-            self.service.name, self.mesh
-        );
+        let head = self.head(name);
         let mut files = vec![(
             self.unit(name, "service"),
-            head.clone() + &self.service_unit(self.context, name, process, None),
+            head.clone() + &self.service_unit(self.context, (name, 1), process, None),
         )];
         if let Some(address) = self.sockets.get(name) {
             let text = format!(
@@ -179,7 +203,7 @@ impl Units<'_> {
         let head = "[Unit]\nCollectMode=inactive-or-failed\n".to_owned();
         Some((
             self.overlap_unit()?,
-            head + &self.service_unit(context, name, process, Some(port)),
+            head + &self.service_unit(context, (name, 1), process, Some(port)),
         ))
     }
 
@@ -220,7 +244,7 @@ impl Units<'_> {
     fn service_unit(
         &self,
         context: &Context<'_>,
-        name: &ProcessName,
+        (name, copy): (&ProcessName, u8),
         process: &Process,
         overlap_port: Option<u16>,
     ) -> String {
@@ -295,7 +319,8 @@ impl Units<'_> {
             "ExecStart=/bin/sh -c {}",
             quote(&command).replace('$', "$$")
         );
-        let _ = writeln!(text, "SyslogIdentifier={}.{name}", self.service.name);
+        let label = copy_name(name, copy);
+        let _ = writeln!(text, "SyslogIdentifier={}.{label}", self.service.name);
         text += &match self.container {
             Some(container) => container.directives(name, process, overlap_port),
             None => {
@@ -303,7 +328,7 @@ impl Units<'_> {
             }
         };
         // systemd deletes these directories when the unit stops, although a socket or the main instance still uses them.
-        let is_shared = |name| overlap_port.is_some() || self.may_hold_socket(name);
+        let is_shared = |name| overlap_port.is_some() || copy > 1 || self.may_hold_socket(name);
         if runtime_directories(process).any(is_shared) {
             text += "RuntimeDirectoryPreserve=yes\n";
         }
@@ -378,7 +403,8 @@ impl Units<'_> {
             .processes()
             .filter(|(name, process)| matches(name, process));
         processes
-            .map(|(name, _)| self.unit(name, kind))
+            .flat_map(|(name, _)| self.service.copy_names(name))
+            .map(|name| self.unit(name, kind))
             .collect::<Vec<_>>()
             .join(" ")
     }
@@ -437,15 +463,9 @@ impl Units<'_> {
     /// With `has_check`, the check vouches for the processes that have a socket or a web port, which traffic would keep busy.
     pub(super) fn apply(&self, has_check: bool, script: &mut ShellScript) {
         self.include(script);
-        let is_checked = |(name, process): &(&ProcessName, &Process)| {
-            self.web_port(name).is_some() || (has_check && process.socket.is_some())
-        };
-        let unchecked = self
-            .processes()
-            .filter(|entry| !is_checked(entry))
-            .map(|(name, _)| self.unit(name, "service"))
-            .collect::<Vec<_>>()
-            .join(" ");
+        let unchecked = self.list("service", |name, process| {
+            self.web_port(name).is_none() && !(has_check && process.socket.is_some())
+        });
         script.set("unchecked", &unchecked).line("restart_all");
         if self.watches_overlap() {
             script
@@ -482,6 +502,7 @@ impl Units<'_> {
         is_due.then_some(provides.port)
     }
 
+    /// Stops every unit, unless the receiver lists those that are to run.
     pub(super) fn stop(&self, script: &mut ShellScript) {
         script
             .set("prefix", &self.prefix())
@@ -489,7 +510,8 @@ impl Units<'_> {
             .include(super::UNIT_STATE)
             .include(shell_library::UNIT_FILES)
             .include(include_str!("systemd.sh"))
-            .line("stop_others");
+            .include(include_str!("scale.sh"))
+            .line("scale_to ${GRID_LISTED_UNITS-}");
     }
 }
 

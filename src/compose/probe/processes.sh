@@ -16,7 +16,7 @@ print_last_result() {
 }
 
 set --
-for file in "$prefix"*; do set -- "$@" "${file##*/}"; done
+for file in "$prefix"*; do [ -d "$file" ] || set -- "$@" "${file##*/}"; done
 states=$(systemctl show --property Id,Type,ActiveState,SubState,NRestarts,Result \
 	--property ExecMainStartTimestamp,ExecMainExitTimestamp "$@") || exit
 printf '%s\n' "$states"

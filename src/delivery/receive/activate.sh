@@ -24,6 +24,7 @@ activate() {
 	switch_to "$new" || return 1
 	#@ switched
 	remove_replaced_services &&
+		each_new_service test_before_scaling &&
 		each_new_service stop_dropped_workers &&
 		install_new_files &&
 		enable_used_units &&
@@ -105,6 +106,7 @@ select_new_steps() {
 	elif has "$loaded_providers" "$svc" || has "$changes" check; then
 		steps=check
 	fi
+	add_scale_step
 	require_loaded_accounts
 }
 

@@ -37,7 +37,13 @@ require_restartable() {
 	run_on_containers "$action" 300 "$old" "$new"
 }
 is_changed() { [ "$applies_all" ] || has "$changes" apply; }
-refuse_container_loss() { ! is_changed || { require_restartable && copy_new_paths_early; }; }
+refuse_container_loss() {
+	if is_changed; then
+		require_restartable && copy_new_paths_early
+	elif is_scaled; then
+		on_dropped_containers "$old" "$new" require_restartable
+	fi
+}
 
 copied_early=""
 print_persistent_in() { each_persistent "$releases/$1" print_persistent; }

@@ -201,7 +201,8 @@ uninstall_file() {
 			{ [ "$rolling_back" ] && rm -f -- "$1" && error=$(restore_backup "$1" 2>&1); } || remove_temporary "$temporary"
 	else
 		error=$(rm -f -- "$1" 2>&1)
-	fi || fail install - "$1: $error"
+	fi || fail install - "$1: $error" || return
+	case $1 in *.service.d/grid-copy.conf) rmdir -- "${1%/*}" || : ;; esac
 }
 # Uninstalls the files that the install lines $1 have and $2 lack, of the services in the service lines $3.
 uninstall_files() {

@@ -62,6 +62,7 @@
 #   reused_services             return to a directory that $new had before
 #   prebuilt_services           take the directory of a standby send or an early build
 #   drifted_services            had files repaired, and must be applied
+#   unhealthy_services          failed their check before a change of `count` or `stopped`
 #   removed_services            have begun their removal
 #   skipped                     are unchanged, and their files are not verified
 #   restarting                  are applied by this activation or rollback

@@ -230,7 +230,8 @@ print_disturbed() {
 	find_install_drift "$releases/$new" "$new_installs"
 	for line in $new_installs; do
 		parse_install "$line"
-		! has_line "$install_drift" "$file_path" || drifted_services="$drifted_services $file_service"
+		! has_line "$install_drift" "$file_path" || ! installs_path "$old_installs" "$file_path" ||
+			drifted_services="$drifted_services $file_service"
 	done
 	for line in $new_services; do
 		compare_service "$line" "$old_services"

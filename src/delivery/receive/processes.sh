@@ -60,7 +60,7 @@ find_dropped_units() {
 # systemd forgets the limits of a unit with its file. So a worker stops first, and a job keeps a copy for its last run.
 stop_dropped_workers() {
 	local units unit workers=""
-	has "$changes" apply && [ -d /run/systemd/system ] && find_dropped_units || return 0
+	{ has "$changes" apply || is_scaled; } && [ -d /run/systemd/system ] && find_dropped_units || return 0
 	for unit in $units; do
 		# The files of a container must be set aside before it stops.
 		if [ "$(print_running_jobs "$unit")" ] || has_image "$old" "$old"; then
@@ -70,7 +70,7 @@ stop_dropped_workers() {
 		fi
 	done
 	[ "$workers" ] || return 0
-	apply_attempts="$apply_attempts $svc"
+	is_scaled || apply_attempts="$apply_attempts $svc"
 	allow_for_stop "$old"
 	# `apply` reports a unit that does not stop.
 	timeout $((stop_time + 10)) systemctl stop $workers || :

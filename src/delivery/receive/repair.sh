@@ -86,13 +86,19 @@ repair_installed_files() {
 	check_claims && install_files "$current" "$new_installs" "$new_installs" && settle_claims || return 1
 	for path in $install_drift; do report_restored "installed file $path"; done
 }
+fails_former_check() {
+	local check="$releases/$old/commands/$svc/check"
+	[ -f "$check" ] && begin_check "$new" quietly && ! run_script "$check" "$svc_check_timeout" "$workdir"
+}
 # Follows the failed check of a service that the send does not apply.
 repair_unhealthy_service() {
-	local check="$releases/$old/commands/$svc/check"
-	[ "$request_may_repair" = 1 ] && [ -z "$rolling_back$recovering" ] || return 1
-	[ "$steps" = check ] && [ "$failure_step" = check ] && has_step a && [ -f "$check" ] || return 1
+	[ -z "$rolling_back$recovering" ] && [ "$failure_step" = check ] && has_step a || return 1
 	# If the former check fails too, the change is not at fault.
-	begin_check "$new" quietly && ! run_script "$check" "$svc_check_timeout" "$workdir" || return 1
+	if has "$steps" scale; then
+		has "$unhealthy_services" "$svc"
+	else
+		[ "$request_may_repair" = 1 ] && [ "$steps" = check ] && fails_former_check
+	fi || return 1
 	clear_failure
 	report_repair "$svc had been unhealthy, and now passes its check"
 	require_restartable && run_alone "apply check verify"

@@ -127,6 +127,7 @@ restore_files() {
 		return 0
 	fi
 	each_new_service begin_start_in_rollback
+	each_new_service keep_added_units
 	switch_to "$old" || return 1
 	#@ back-switched
 	announce verify - 0
@@ -182,4 +183,5 @@ select_old_steps() {
 		# The web service was drained, but its turn never came.
 		release_requests
 	fi
+	add_scale_step
 }

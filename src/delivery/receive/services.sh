@@ -19,7 +19,7 @@ end_pause() {
 run_steps() {
 	local step status=0
 	! is_paused || return 0
-	for step in apply check verify load; do
+	for step in apply scale check verify load; do
 		has "$2" $step || continue
 		"${step}_service" "$1" && continue
 		# A rollback still restores the grant list.

@@ -2,6 +2,7 @@
 
 pub(crate) mod application;
 pub(crate) mod caches;
+pub(crate) mod copies;
 pub(super) mod dependency_graph;
 pub(crate) mod drain;
 pub(crate) mod engine_option;

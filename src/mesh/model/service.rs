@@ -68,6 +68,9 @@ pub struct Service {
     pub(crate) caches: Vec<CachePattern>,
     /// Names in `run` of the declared version.
     pub(crate) stopped: BTreeSet<ProcessName>,
+    /// The processes whose `count` is above 1.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) counts: BTreeMap<ProcessName, u8>,
     /// The schedulers in `run` with `everywhere = true`. In the process, this would change the version.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) everywhere: BTreeSet<ProcessName>,
@@ -152,6 +155,7 @@ impl Service {
             has_local_balancer: false,
             caches: Vec::new(),
             stopped: BTreeSet::new(),
+            counts: BTreeMap::new(),
             everywhere: BTreeSet::new(),
             is_private: None,
             is_never_restarted: false,

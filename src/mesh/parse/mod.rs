@@ -7,6 +7,7 @@ mod caches;
 pub(crate) mod calendar;
 pub(super) mod consumption;
 pub(super) mod container;
+mod copies;
 pub(crate) mod corrections;
 mod dependencies;
 mod deserializer;

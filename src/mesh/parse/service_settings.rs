@@ -3,7 +3,8 @@
 use super::raw::application::OrTable;
 use super::service::{Draft, Drafts};
 use super::{
-    application, assets, caches, container, drain, follows, persist, raw, renamed, setup, stopped,
+    application, assets, caches, container, copies, drain, follows, persist, raw, renamed, setup,
+    stopped,
 };
 use crate::mesh::Service;
 use crate::mesh::application::Process;
@@ -34,6 +35,7 @@ pub(super) fn read(raw: &raw::Service, service: &mut Service, problems: &mut Vec
     service.has_fixed_port = raw.web.as_ref().is_some_and(|web| web.value.port.is_some())
         || processes.any(|process| process.socket.is_some());
     service.stopped = raw.stopped.iter().cloned().collect();
+    service.counts = copies::read(raw, problems);
     for (name, entry) in &raw.run {
         let process = service.application.run.get(name);
         if let OrTable::Table(table) = &entry.value
@@ -57,6 +59,7 @@ pub(crate) fn validate(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
         container::validate(draft, problems);
         persist::validate(draft, problems);
         stopped::validate(draft, problems);
+        copies::validate(draft, problems);
         validate_private(draft, problems);
         setup::validate_redis_data(draft, problems);
     }

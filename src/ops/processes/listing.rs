@@ -24,7 +24,7 @@ use crate::types::{MeshName, NodeName, ServiceName};
 /// The processes and jobs in `run`, and the servers from `packages`.
 #[derive(Debug, Default, Serialize, JsonSchema)]
 pub(crate) struct ProcessListing {
-    /// In order of service, process and machine. An unknown figure is omitted.
+    /// In order of service, process, copy and machine. An unknown figure is omitted.
     pub processes: Vec<ListedProcess>,
     /// The cause for each machine that could not be queried. The state of its processes is `unknown`.
     pub failed: BTreeMap<NodeName, String>,
@@ -37,6 +37,9 @@ pub(crate) struct ListedProcess {
     pub service: ServiceName,
     /// The name in `run`. For a server, the kind of its provider, or its name in `units`.
     pub process: ProcessName,
+    /// The number of the copy, from 2. Absent for the first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copy: Option<u8>,
     /// The machine.
     pub node: NodeName,
     /// The state according to systemd.
@@ -113,7 +116,8 @@ pub(crate) fn list(
         listing.processes.extend(found);
     }
     let processes = &mut listing.processes;
-    processes.sort_by(|a, b| (&a.service, &a.process).cmp(&(&b.service, &b.process)));
+    processes
+        .sort_by(|a, b| (&a.service, &a.process, a.copy).cmp(&(&b.service, &b.process, b.copy)));
     listing
 }
 
@@ -129,6 +133,7 @@ fn all_units(mesh: &MeshName, release: &Release) -> Vec<(Unit, bool)> {
                 stem: format!("{}{process}", unit_prefix(mesh, service)),
                 service: service.clone(),
                 process,
+                copy: None,
             };
             all.push((unit, true));
         }
@@ -155,7 +160,7 @@ fn listed(
     let [own, timer] =
         ["service", "timer"].map(|kind| shown.get(format!("{}.{kind}", unit.stem).as_str()));
     let property = |name| own?.get(name).copied();
-    let (service, process) = (unit.service.clone(), unit.process.clone());
+    let (service, process, copy) = (unit.service.clone(), unit.process.clone(), unit.copy);
     let status = unit.status(shown);
     let (restarts, hangs) =
         (status.as_ref()).map_or((0, None), |status| (status.restarts, status.hangs));
@@ -176,6 +181,7 @@ fn listed(
     Some(ListedProcess {
         service,
         process,
+        copy,
         node: node.clone(),
         state,
         uptime_seconds: uptime

@@ -29,6 +29,7 @@ impl Server {
             let unit = Unit {
                 service: service.name.clone(),
                 process: name.parse().ok()?,
+                copy: None,
                 stem: format!("{}/{name}", service.name),
             };
             Some(Self {

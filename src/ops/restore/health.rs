@@ -13,6 +13,7 @@ use crate::delivery::Couriers;
 use crate::delivery::traffic::TrafficControl;
 use crate::delivery::traffic::health::{HealthReport, HealthTest};
 use crate::mesh::application::unit_prefix;
+use crate::mesh::copies::parse_copy_name;
 use crate::ops::data::DataFailure;
 use crate::push::health_test;
 use crate::types::{FindingKind, NodeName, ServiceName};
@@ -68,10 +69,10 @@ impl Restore<'_> {
             return Some(EarlierFault::Neighbour);
         }
         let unit = report.failed_units.get(instance)?.as_str();
-        let (process, _) = unit
+        let (copy, _) = unit
             .strip_prefix(&unit_prefix(&mesh.name, user))?
             .split_once('.')?;
-        let process = mesh.application(user).run.get(process)?;
+        let process = mesh.application(user).run.get(&parse_copy_name(copy)?.0)?;
         let is_worker = process.socket.is_none() && web_unit(mesh, user).as_deref() != Some(unit);
         is_worker.then(|| EarlierFault::Worker(unit.to_owned()))
     }

@@ -77,7 +77,7 @@ fn crashing_services(mesh: &Mesh, status: &NodeStatus) -> BTreeSet<ServiceName> 
                 format!(
                     "{}{}.service",
                     unit_prefix(&mesh.name, &process.service),
-                    process.process
+                    process.name()
                 )
             };
             restarted

@@ -38,28 +38,31 @@ pub(super) fn drop_committed_holds(folder: &Utf8Path, loaded: &mut Loaded) {
     }
 }
 
-/// A refusal for each uncommitted edit of `stopped` that an outdated checkout cannot deliver.
+/// A refusal for each uncommitted edit of `stopped` or `count` that an outdated checkout cannot deliver.
 pub(crate) fn stopped_refusals(folder: &Utf8Path, loaded: &Loaded) -> Vec<Refusal> {
     if loaded.checkout_state != CheckoutState::Outdated {
         return Vec::new();
     }
     let committed = committed(folder, loaded).map(|committed| committed.mesh);
-    let edited = loaded.declared().services.values().filter(|service| {
-        [committed.as_ref(), Some(&loaded.mesh)].iter().all(|mesh| {
-            let other = mesh.and_then(|mesh| mesh.services.get(&service.name));
-            other.is_some_and(|other| other.stopped != service.stopped)
-        })
+    let edited = loaded.declared().services.values().filter_map(|service| {
+        let old = committed.as_ref()?.services.get(&service.name)?;
+        let others = [old, loaded.mesh.services.get(&service.name)?];
+        if others.iter().all(|other| other.stopped != service.stopped) {
+            return Some((service, "stopped"));
+        }
+        let has_new_count = others.iter().all(|other| other.counts != service.counts);
+        has_new_count.then_some((service, "count"))
     });
     let remedy = match loaded.service_errors {
         Some(_) => "fix the declaration, and repeat the command",
         None => "run `git pull`, and repeat the command",
     };
-    let refusals = edited.map(|service| Refusal {
+    let refusals = edited.map(|(service, key)| Refusal {
         service: service.name.clone(),
         effect: Effect::Delivers,
         kind: FindingKind::General,
         message: format!(
-            "this checkout is outdated or invalid, so its edit of `stopped` of {} is not delivered",
+            "this checkout is outdated or invalid, so its edit of `{key}` of {} is not delivered",
             service.name
         ),
         remedy: remedy.to_owned(),

@@ -133,6 +133,8 @@ fn compare(
             .map(|path| path.as_str().rsplit('/').next().unwrap_or_default())
             .map(str::to_owned)
             .partition(|step| step == Version::MARKER);
+    // The drop-ins of all workers have one name.
+    steps.dedup();
     let is_listing = |step: &String| step.starts_with(MARKER_PREFIX);
     let has_other_servers = steps.iter().any(is_listing);
     let is_image = |step: &String| step.starts_with(images::MARKER);

@@ -241,7 +241,9 @@ fn take_settings(service: &mut Service, declared: &Service, state: &State, deplo
             (service.stopped).retain(|name| !declared.application.run.contains_key(name));
         }
         service.stopped.extend(declared.stopped.iter().cloned());
+        service.counts.extend(declared.counts.clone());
         if deploy.checkout == CheckoutState::Current {
+            service.take_counts(declared);
             service.is_private = declared.is_private;
             service.is_never_restarted = declared.is_never_restarted;
         }

@@ -103,7 +103,7 @@ pub(super) fn hold_refused(
     Ok(())
 }
 
-/// A held service takes only `private` and additions to `stopped`. A service without an entry is new, and gets no machine.
+/// A held service takes only `private`, `count` and additions to `stopped`. A service without an entry is new, and gets no machine.
 fn hold(mesh: &mut Mesh, name: &ServiceName, holds_only_version: bool, state: &StoredState<'_>) {
     let (entry, declared) = (state.record.entry(name), mesh.services.get(name).cloned());
     let stopped = declared.iter().chain(entry.map(|entry| &entry.service));
@@ -112,6 +112,7 @@ fn hold(mesh: &mut Mesh, name: &ServiceName, holds_only_version: bool, state: &S
         (Some(entry), Some(service)) if holds_only_version => {
             // Routes and firewalls read these settings too.
             service.application = entry.service.application.clone();
+            service.counts.clone_from(&entry.service.counts);
             // The version may yet write to a path that is empty now.
             let edits = state.deployments.data.edits.iter();
             add_dropped_paths(mesh, edits.filter(|record| record.service == *name));
@@ -123,6 +124,7 @@ fn hold(mesh: &mut Mesh, name: &ServiceName, holds_only_version: bool, state: &S
         (service.stopped, service.image_source) = (stopped, None);
         if let Some(declared) = declared {
             service.is_private = declared.is_private;
+            service.take_counts(&declared);
         }
     }
 }

@@ -218,6 +218,7 @@ fn take_version(mesh: &mut Mesh, checkout: &Mesh, name: &ServiceName) {
             provides: deployed.provides,
             persist: deployed.persist,
             stopped: deployed.stopped,
+            counts: deployed.counts,
             is_private: deployed.is_private,
             is_public: deployed.is_public,
             states_tls: deployed.states_tls,

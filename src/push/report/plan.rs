@@ -259,7 +259,7 @@ fn describe(request: &Send, batch: usize) -> PlannedSend {
 fn files_by_path(manifest: &Manifest) -> BTreeMap<&str, &FileEntry> {
     let files = manifest
         .files()
-        .filter(|file| !file.path.as_str().starts_with("commands/"));
+        .filter(|file| !file.path.as_str().starts_with("commands/") && !file.numbers_first_copy());
     files
         .map(|file| {
             (

@@ -411,3 +411,103 @@ grid 0 revoke cache/app
 grid 0 push --behind
 says "the run of app.report on box loses its account on cache"
 ! job_logs_in || fail "a revocation has left the account open"
+
+cat >>"$MESH/mesh.toml" <<END
+[services.shop]
+node = "box"
+consumes = ["cache"]
+persist = ["uploads/"]
+files = [{ path = ".", source = "app/" }]
+migrate = ["sh", "-c", "echo >>/srv/migrations"]
+run.web = ["sh", "-c", "exec python3 -B -m uvicorn --lifespan off --port \$PORT server:application"]
+run.worker = { command = ["sh", "queue_worker.sh"], count = 1, systemd.Service.TimeoutStopSec = "1h" }
+check.http = "/"
+web = { domains = ["copies.example"], https = false, overlap = false }
+END
+URI=/var/lib/grid/bed/current/services/shop/bindings/cache/uri
+set_count() { edit "/queue_worker/s/count = [0-9]*/count = $1/"; }
+visit_shop() { get box / -H 'Host: copies.example'; }
+invocations() { for name; do unit "shop.$name" InvocationID; done; }
+copies() {
+  at box sh -c 'for pid in $(systemctl show --value --property MainPID "grid.bed.shop.worker*"); do
+    [ "$pid" = 0 ] || cat "/run/copy.$pid"; done' | sort
+}
+has_copies() { is "$(seq -f "%g $2 $(at box cat $URI)" "$1")" copies; } # COUNT VERSION
+load() {
+  local job=0
+  until [ -e "$B/loaded" ]; do
+    at box sh -c "redis-cli -e -u \$(cat $URI) RPUSH bed:shop:jobs $((++job))" >/dev/null 2>&1 && echo $job >>"$B/queued" || echo failed
+    visit_shop || echo failed
+    sleep 0.2
+  done >"$B/visits" 2>&1
+}
+release one
+grid 0 push --behind
+has_copies 1 one || fail "$(copies)"
+first=$(invocations web worker)
+load &
+loader=$!
+set_count 4
+release two
+grid 0 push --keep-versions
+says "started shop.worker_2, shop.worker_3, shop.worker_4"
+has_copies 4 one || fail "$(copies)"
+release one
+second=$(invocations worker_2)
+grid 0 ps shop
+matches 'shop.worker_4 +box +running'
+close_gate busy
+set_count 2
+begin_grid 0 push --behind
+within 120 is deactivating unit shop.worker_4 ActiveState
+sleep 1
+open_gate busy
+wait "$command"
+has_copies 2 one || fail "$(copies)"
+close_gate copy-4
+set_count 4
+grid 4 push --behind
+says "copy 4 cannot start"
+has_copies 2 one || fail "$(copies)"
+open_gate copy-4
+set_count 2
+expect "$first"$'\n'"$second" invocations web worker worker_2
+echo 'stopped = ["worker"]' >>"$MESH/mesh.toml"
+grid 0 push --keep-versions
+expect "" copies
+edit '$d'
+grid 0 push --keep-versions
+has_copies 2 one || fail "$(copies)"
+expect "${first%$'\n'*}" invocations web
+touch "$B/loaded"
+wait "$loader"
+expect one sort -u "$B/visits"
+within 60 is "$(cat "$B/queued")" at box sort -n /srv/done
+expect 1 at box grep -c '' /srv/migrations
+seen "1, 4, 2, a crashing copy and a stop restarted nothing, and lost no request and none of $(wc -l <"$B/queued") jobs"
+
+grid 0 logs shop --process worker
+says "shop.worker_4["
+silent "shop.web"
+at box systemctl stop grid.bed.shop.worker_2
+grid 6 status --probe --exit-code
+says "shop.worker_2 stopped"
+release two
+set_count 3
+grid 0 push --behind
+has_copies 3 two || fail "after a deploy: $(copies)"
+grid 0 rotate cache/shop
+grid 0 push --behind
+has_copies 3 two || fail "after a rotation: $(copies)"
+grid 0 rollback shop
+has_copies 3 one || fail "after a rollback: $(copies)"
+set_count 2
+grid 0 push --behind
+has_copies 2 one || fail "during a rollback: $(copies)"
+second=$(invocations worker_2)
+grid 0 backup shop "$B/shop.age"
+grid 0 restore shop "$B/shop.age" --yes
+has_copies 2 one && [ "$(invocations worker_2)" != "$second" ] || fail "after a restore: $(copies)"
+bare reboot box
+within 90 has_copies 2 one
+seen "a deploy, a rotation, a rollback, a restore and a reboot each left the declared copies"

@@ -297,3 +297,21 @@ grid 0 rollback app
 says "at /app/media/album, because \`persist\` covers that path"
 expect stored inside app 'cat /app/media/album/photo'
 seen "mounts with quoted fields were deployed, and the removal of one that hid other files waited for an order"
+
+edit_mesh 's/, options = .*"\]//'
+echo 'run.worker = { command = ["sh", "-c", "echo $GRID_COPY >/uploads/copy-$GRID_COPY; exec sleep 1d"], count = 1 }' >>"$MESH/mesh.toml"
+grid 0 push box
+invocations() { at box systemctl show --property InvocationID grid.bed.app.web grid.bed.app.worker; }
+started=$(invocations)
+edit_mesh 's/count = 1/count = 3/'
+GRID_ENGINE=missing grid 0 push --keep-versions
+expect "1 2 3" inside app 'cat /uploads/copy-*'
+at box "$engine" exec --user 0 grid.bed.app.worker_3 sh -c 'echo third >/app/result'
+edit_mesh 's/count = 3/count = 2/'
+GRID_ENGINE=missing grid 0 push --keep-versions
+expect third at box find /var/lib/grid/bed/set-aside -path '*/worker_3/app/result' -exec cat {} +
+expect "$started" invocations
+at box systemctl restart grid.bed.app.worker
+expect readable in_container grid.bed.app.worker_2 'test -s $SERVICE_BINDING_ROOT/accounts/password && echo readable'
+expect "" at box "$engine" ps --all --quiet --filter name=worker_3
+seen "copies of a container came and went beside the running ones, and the files of the last were set aside"

@@ -309,7 +309,10 @@ fn log_hints(loaded: &Loaded, rows: &BTreeMap<NodeName, NodeStatus>) -> Vec<Stri
         };
         for status in row.processes.iter().filter(has_failed) {
             let nodes = failed.entry((&status.service, &status.process));
-            nodes.or_default().push(node.as_str());
+            let nodes = nodes.or_default();
+            nodes.push(node.as_str());
+            // Several copies may have failed.
+            nodes.dedup();
         }
     }
     let hints = failed.into_iter().filter_map(|((name, process), nodes)| {

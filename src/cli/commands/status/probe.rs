@@ -49,7 +49,7 @@ pub(super) fn describe_processes(statuses: &[ProcessStatus]) -> Option<String> {
         let text = format!(
             "{}.{} {}",
             status.service,
-            status.process,
+            status.name(),
             status.state.word()
         );
         let text = status.last_run.iter().fold(text, |text, run| {

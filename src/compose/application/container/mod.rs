@@ -58,6 +58,13 @@ fn call(action: &str) -> String {
     format!("sh \"${{0%/*}}/{CONTROL_FILE}\" {action} || exit")
 }
 
+/// The line of a unit that gives its container `GRID_COPY`. A new variable for the launcher would restart all containers.
+pub(super) fn number(process: &Process, copy: u8) -> String {
+    let options = limits::Limits::of(process).options.join(" ");
+    let assignment = format!("GRID_LIMITS={options} --env=GRID_COPY={copy}");
+    format!("Environment={}\n", quote(&assignment))
+}
+
 impl Container<'_> {
     fn assets(&self) -> Vec<&str> {
         let paths = self.service.assets.iter();
@@ -178,7 +185,7 @@ impl Container<'_> {
         (!assets.is_empty()).then(|| format!("{line}\n# inputs {} {assets:?}\n", self.id))
     }
 
-    fn name(&self, process: &ProcessName) -> String {
+    fn name(&self, process: &str) -> String {
         format!("{}{process}", unit_prefix(self.mesh, &self.service.name))
     }
 
@@ -274,7 +281,8 @@ impl Container<'_> {
             .processes()
             .filter(|(_, process)| process.schedule.is_none())
         {
-            for action in self.checks(&self.name(daemon.0), daemon) {
+            let copies = self.service.copy_names(daemon.0);
+            for action in copies.flat_map(|copy| self.checks(&self.name(&copy), daemon)) {
                 script.line(call(&action));
             }
         }

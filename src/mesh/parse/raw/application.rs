@@ -301,6 +301,10 @@ pub(crate) struct Process {
     /// Whether the process runs on every machine of the service, or on one. Default: true, but false with `schedule`,
     /// and for a program that only schedules, like `celery beat`.
     pub everywhere: Option<At<bool>>,
+    /// The number of copies of a worker on each machine, from 1 to 64. Each has its number in `GRID_COPY`. A change
+    /// restarts nothing, and a rollback keeps it. Default: 1.
+    #[schemars(range(min = 1, max = 64))]
+    pub count: Option<At<i64>>,
     /// The longest run of a scheduled command, like "30m". Default: no limit.
     pub timeout: Option<At<crate::mesh::parse::strings::JobLimit>>,
     /// Additional directives for the generated units, by section.

@@ -7,6 +7,7 @@ fn listing(units: &[&str], answer: &str) -> String {
         let unit = Unit {
             service: "app".parse().unwrap(),
             process: process.parse().unwrap(),
+            copy: None,
             stem: format!("grid.shop.app.{process}"),
         };
         (unit, name.starts_with('!'))

@@ -1,0 +1,72 @@
+# A change of `count` or `stopped` adds or removes units, and leaves the inputs of `apply` as they are.
+# The step "scale" then starts and stops only those units.
+
+unhealthy_services=""
+
+# Sets $units to those that $svc has in release $1 and lacks in release $2. Fails if there is none.
+list_own_units() {
+	local path
+	units=""
+	list_directory "$releases/$1/installs/$svc$unit_directory"
+	for path in $entries; do
+		case ${path##*/} in *.d) continue ;; grid.*) ;; *) continue ;; esac
+		[ -f "$releases/$2/installs/$svc$unit_directory/${path##*/}" ] || units=$units${path##*/}$nl
+	done
+	[ "$units" ]
+}
+is_scaled() {
+	local units
+	has "$changes" check && ! has "$changes" apply && { list_own_units "$old" "$new" || list_own_units "$new" "$old"; }
+}
+add_scale_step() {
+	! has "$steps" apply && is_scaled || return 0
+	has "$steps" check || steps="check $steps"
+	steps="scale $steps"
+}
+# Precedes the first stop, after which the former check would miss a unit.
+test_before_scaling() {
+	[ -z "$recovering" ] && is_scaled && ! is_paused && fails_former_check || return 0
+	unhealthy_services="$unhealthy_services $svc"
+}
+
+# Runs the command $3... for the containers that release $1 has and release $2 lacks.
+on_dropped_containers() {
+	local units GRID_UNITS
+	list_own_units "$1" "$2" || return 0
+	GRID_UNITS=$(printf "%s " $units)
+	export GRID_UNITS
+	shift 2
+	"$@"
+}
+scale_service() {
+	local other="$old" units GRID_LISTED_UNITS
+	[ "$1" = "$new" ] || other=$new
+	allow_for_stop "$other"
+	on_dropped_containers "$other" "$1" set_aside_container_data "$other" "$1" || return 1
+	expect_output "$1"
+	mark_start apply
+	select_workdir "$1" active
+	list_own_units "$1" -
+	export GRID_LISTED_UNITS="$units"
+	# In a rollback, the script of $old may be that of an earlier release of grid, which would stop every unit.
+	run_step apply "$releases/$new/commands/$svc/stop" $((svc_apply_timeout + stop_time)) "$workdir" || return 1
+	[ "$rolling_back" ] || { note_units started "$new" "$old" && note_units stopped "$old" "$new"; }
+}
+note_units() {
+	local units unit names=""
+	list_own_units "$2" "$3" || return 0
+	for unit in $units; do
+		unit=${unit#grid.*.}
+		case $unit in *.socket) ;; *) names="$names, ${unit%.*}" ;; esac
+	done
+	note "$1${names#,}"
+}
+
+# systemd forgets the limits of a unit with its file, and a rollback removes the files before it stops the processes.
+keep_added_units() {
+	local units unit
+	[ "$changes" ] && ! has "$changes" new && [ -d /run/systemd/system ] && list_own_units "$new" "$old" || return 0
+	for unit in $units; do
+		case $unit in *.service) ! systemctl is-active --quiet "$unit" || cp "$unit_directory/$unit" /run/systemd/system/ || : ;; esac
+	done
+}
