@@ -4,6 +4,7 @@
 
 mod application;
 mod authorities;
+pub(crate) mod backup;
 mod chunk_lists;
 pub(crate) mod container_data;
 pub(crate) mod data_scripts;

@@ -61,6 +61,10 @@ impl Sources for RecordedSources {
         self.checkout.fetched_secret(name)
     }
 
+    fn recipients(&self) -> Vec<String> {
+        self.checkout.recipients()
+    }
+
     fn told_secrets(&self) -> Vec<Secret> {
         self.checkout.told_secrets()
     }

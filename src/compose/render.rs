@@ -330,7 +330,7 @@ impl Composer {
         Ok(release)
     }
 
-    /// Adds the firewall, the tunnel, the site daemon and the watch, which are no services of the mesh.
+    /// Adds the firewall, the tunnel, the site daemon, the backup job and the watch, which are no services of the mesh.
     fn add_generated(
         &self,
         world: &World<'_>,
@@ -349,6 +349,7 @@ impl Composer {
                 services.insert(delivered.service, delivered.manifest);
                 delivered.site
             });
+        self.add_backup(world, node, services, contents.as_deref_mut())?;
         masks.extend(self.add_watch(world, node, services, contents)?);
         extend_generated_limits(services, world.mesh, node);
         Ok(site)

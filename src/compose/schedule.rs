@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::tunnel::TunnelSchedule;
+use crate::mesh::backup::BACKUP_SERVICE;
 use crate::state::health::BindingId;
 use crate::state::version::Version;
 use crate::types::{NodeName, ServiceName};
@@ -36,6 +37,8 @@ pub(crate) struct Schedule {
     pub restrictions: Restrictions,
     /// Rule 14: the services that keep their deployed version throughout this push.
     pub kept: Arc<Restrictions>,
+    /// The machines whose `grid-backup` stays as it is, because its new key is refused or untested.
+    pub held_backups: BTreeSet<NodeName>,
     /// Set by `grid restart`. Every release is then the acknowledged one, apart from the restart of this service.
     pub restarted: Option<ServiceName>,
 }
@@ -149,7 +152,8 @@ impl Schedule {
         let [failed, kept] =
             [&self.restrictions, &*self.kept].map(|all| all.get(node)?.get(service));
         let is_bystander = self.restarted.as_ref().is_some_and(|name| name != service);
-        if is_bystander || kept == Some(&Restriction::Frozen) {
+        let is_held = service.as_str() == BACKUP_SERVICE && self.held_backups.contains(node);
+        if is_bystander || is_held || kept == Some(&Restriction::Frozen) {
             return Some(&Restriction::Frozen);
         }
         failed.or(kept)

@@ -95,6 +95,11 @@ pub trait Sources: Send + Sync {
         self.secret(name).ok()
     }
 
+    /// The age keys of the store's recipients, for which machines encrypt their backups.
+    fn recipients(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// The secrets fetched so far, for redaction.
     fn told_secrets(&self) -> Vec<Secret> {
         Vec::new()

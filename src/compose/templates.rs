@@ -19,7 +19,7 @@ use super::sources::{SourceError, Sources};
 use super::variables::TemplateVariables;
 use super::versions::Restored;
 use crate::kinds;
-use crate::mesh::{Mesh, Node, Service, Variables};
+use crate::mesh::{Mesh, Node, Service, Variables, backup};
 use crate::template::engine::engine;
 use crate::template::error::TemplateError;
 use crate::template::missing::{UndefinedName, innermost, missing};
@@ -276,6 +276,11 @@ impl Templates {
         let declared: BTreeSet<String> = mesh.templates().map(ToString::to_string).collect();
         let services = mesh.services.values().chain(restored);
         let urls = mesh.notify.iter().flat_map(|notify| notify.templates());
+        let urls = urls.chain(
+            mesh.backup
+                .iter()
+                .map(|one| (backup::KEY, one.key.as_str())),
+        );
         let inline: BTreeMap<String, String> = services
             .flat_map(|service| service.application.templates(&service.name))
             .chain(urls.map(|(name, text)| (name.to_owned(), text)))

@@ -83,6 +83,7 @@ pub fn templates(mesh: &Mesh, sources: &Arc<dyn Sources>) -> TemplateReport {
     }
     report.wrong = wrong.0.into_values().collect();
     (report.wrong).extend(super::watch::urls::validate(&templates, mesh));
+    (report.wrong).extend(super::backup::key::validate(&templates, mesh));
     report.bindings = binding_errors.into_values().collect();
     report
 }

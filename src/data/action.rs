@@ -233,6 +233,12 @@ pub(super) fn tag_at(time: jiff::Timestamp) -> String {
     format!("{time}-{:04}", rand::random::<u16>() % 10_000)
 }
 
+/// The start of the transfer with this tag.
+pub(crate) fn tag_time(tag: &str) -> Option<jiff::Timestamp> {
+    let time = jiff::civil::DateTime::strptime("%Y%m%d-%H%M%S", tag.rsplit_once('-')?.0);
+    jiff::tz::Offset::UTC.to_timestamp(time.ok()?).ok()
+}
+
 /// An action with its arguments.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Call<'a> {

@@ -11,19 +11,17 @@ use std::fmt;
 use std::io::{self, Write};
 
 use age::stream::StreamWriter;
-use ring::hmac;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::reader::{Archive, EntryVisitor};
+pub(crate) use crate::compose::rules::data::FILES;
 use crate::delivery::sanitize;
 use crate::mesh::Recipient;
 use crate::state::data::SchemaVersion;
 use crate::store::age_header::check_recipient_count;
 use crate::types::crypto::AgeRecipient;
-use crate::types::{Digest, EnvironmentName, MeshName, NodeName, Secret, SecretName, ServiceName};
+use crate::types::{Digest, EnvironmentName, MeshName, NodeName, SecretName, ServiceName, Token};
 
-/// The kind of an archive of persistent paths.
-pub(crate) const FILES: &str = "files";
 const FORMAT: u32 = 1;
 const HEADER: &str = "backup.json";
 const END: &str = "end";
@@ -41,6 +39,11 @@ pub(crate) struct Header {
     pub kind: String,
     pub time: jiff::Timestamp,
     pub entries: Vec<Entry>,
+    /// In a mesh with `[backup]`, shows who has written the archive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proof: Option<Digest>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<Host>,
 }
 
 /// A database, or a persistent path on one machine.
@@ -59,15 +62,20 @@ pub(crate) struct Entry {
     /// By service with `migrate`: the version that last migrated the data, or `None` for an unknown, earlier one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub versions: BTreeMap<ServiceName, Option<SchemaVersion>>,
-    /// The [`secret_digest`] of each generated secret that the users of the data read.
+    /// The keyed digest of each generated secret that the users of the data read.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<SecretName, Digest>,
 }
 
-/// Keyed with the value alone, so that it can be compared after the store was replaced. Archives have the result.
-pub(crate) fn secret_digest(name: &SecretName, value: &Secret) -> Digest {
-    let key = hmac::Key::new(hmac::HMAC_SHA256, value.expose().as_bytes());
-    Digest::of(hmac::sign(&key, format!("grid-backup {name}").as_bytes()).as_ref())
+/// The machine that has written a scheduled backup.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Host {
+    /// Its fence token, which names the last push that reached it.
+    pub token: Token,
+    /// Differs between a machine and its clone.
+    pub boot: String,
+    /// Like [`Entry::secrets`], with all generated secrets of the mesh.
+    pub secrets: BTreeMap<SecretName, Digest>,
 }
 
 impl fmt::Display for Entry {
@@ -92,6 +100,8 @@ impl Header {
             kind: kind.to_owned(),
             time: jiff::Timestamp::now(),
             entries,
+            proof: None,
+            host: None,
         }
     }
 

@@ -5,14 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::archive::FILES;
 use super::control::DataControl;
-use super::tracking::{with_known_copies, writes};
+use super::tracking::with_known_copies;
 use super::{DataError, Result};
-use crate::compose::rules::data::{database_of, is_data_server};
-use crate::compose::rules::grants;
+use crate::compose::rules::data::{database_users, deployed_kind, is_data_server, writes};
 use crate::kinds::Account;
 use crate::mesh::Service;
 use crate::state::data::{Item, LiveCopy, Place, ServiceData};
-use crate::state::manifest::{Grant, Grants, ServiceManifest};
+use crate::state::manifest::{Grant, ServiceManifest};
 use crate::state::persist;
 use crate::store::{State, Store};
 use crate::types::{NodeName, ServiceName};
@@ -51,14 +50,6 @@ pub(crate) fn kind_of(service: &Service) -> &'static str {
     match &service.provides {
         Some(provides) if is_data_server(service) => provides.provider.name(),
         _ => FILES,
-    }
-}
-
-/// The kind of data that an acknowledged service has, if grid can copy it.
-pub(crate) fn deployed_kind(name: &ServiceName, held: &ServiceManifest) -> Option<&'static str> {
-    match &held.provides {
-        Some(provider) if provider.holds_data() => Some(provider.name()),
-        _ => held.command(name, persist::FILE).map(|_| FILES),
     }
 }
 
@@ -179,18 +170,11 @@ fn acknowledged_paths(
 }
 
 fn databases(state: &State, control: &DataControl<'_>) -> Vec<Dataset> {
-    let mut by_database = BTreeMap::<String, Vec<Grant>>::new();
-    for grant in all_grants(state, control) {
-        if let Some(database) = database_of(&grant) {
-            by_database
-                .entry(database.to_owned())
-                .or_default()
-                .push(grant);
-        }
-    }
-    let dataset = |(name, mut grants): (String, Vec<Grant>)| {
+    let provider = &control.service.name;
+    let sent = state.fleet.values().flat_map(|machine| &machine.sent);
+    let acknowledged = sent.filter_map(|sent| sent.grants(provider)).flatten();
+    let dataset = |(name, grants): (String, Vec<Grant>)| {
         let has_writers = grants.iter().any(writes);
-        grants.retain(|grant| writes(grant) == has_writers);
         // The oldest generation is the one in use.
         let account = grants
             .iter()
@@ -204,48 +188,8 @@ fn databases(state: &State, control: &DataControl<'_>) -> Vec<Dataset> {
             has_writers,
         }
     };
-    by_database.into_iter().map(dataset).collect()
-}
-
-/// The next grant list, extended for the databases that it lacks: by the acknowledged grants, and by the consumers
-/// that are revoked or unassigned.
-fn all_grants(state: &State, control: &DataControl<'_>) -> Grants {
-    let provider = &control.service.name;
-    let sent = state
-        .fleet
-        .values()
-        .filter_map(|machine| machine.sent.as_ref());
-    let acknowledged = sent
-        .filter_map(|sent| sent.grants(provider))
-        .flatten()
-        .filter(|grant| !grants::is_sharing(control.mesh, &state.provisions, provider, grant))
-        .cloned();
-    let declared = state
-        .provisions
-        .of(provider)
-        .filter_map(|(consumer, provision)| {
-            let consumption = control
-                .mesh
-                .services
-                .get(consumer)?
-                .consumes
-                .get(provider)?;
-            Some(Grant {
-                consumer: consumer.clone(),
-                generation: provision.newest().generation,
-                wants: consumption.wants.clone(),
-            })
-        });
-    let next = grants::owners(&state.world(control.mesh), provider);
-    let written: BTreeSet<_> = next
-        .iter()
-        .filter(|grant| writes(grant))
-        .map(database_of)
-        .collect();
-    let others = acknowledged
-        .chain(declared)
-        .filter(|grant| !written.contains(&database_of(grant)));
-    others.chain(next.iter().cloned()).collect()
+    let users = database_users(&state.world(control.mesh), provider, acknowledged);
+    users.into_iter().map(dataset).collect()
 }
 
 fn account(state: &State, control: &DataControl<'_>, grant: &Grant) -> Option<String> {

@@ -10,12 +10,11 @@ use super::consumers::web_unit;
 use super::series::{self, Splitter};
 use super::streams::QueuedInput;
 use super::{DataError, Result};
-use crate::compose::data_scripts;
+use crate::compose::data_scripts::{self, ServerCall, flag};
 use crate::delivery::invocation::ScriptExit;
 use crate::delivery::{Couriers, Secrets, Target, container_data};
-use crate::kinds::{Endpoint, Owner, Provider, data_argument};
+use crate::kinds::{Endpoint, Owner, data_argument};
 use crate::mesh::application::unit_prefix;
-use crate::mesh::{FileContent, FilePath};
 use crate::mesh::{Mesh, Node, SecretSource};
 use crate::state::data::{Item, Place};
 use crate::state::persist;
@@ -121,10 +120,8 @@ impl<'a> ActionScript<'a> {
                 password_line(request)?
             }
             None => {
-                let caches = persist::render_caches(&request.service.caches);
-                settings
-                    .set("items", &item_arguments(request).join("\n"))
-                    .set("declared_caches", &caches);
+                settings.set("items", &item_arguments(request).join("\n"));
+                data_scripts::set_file_settings(&mut settings, request.service);
                 add_file_actions(&mut body, request);
                 Vec::new()
             }
@@ -227,10 +224,6 @@ fn no_databases() -> DataError {
     DataError::Refused("the service no longer provides databases".to_owned())
 }
 
-fn flag(is_set: bool) -> &'static str {
-    if is_set { "1" } else { "" }
-}
-
 /// The machine of `place`, which may have a former address or root.
 fn target(mesh: &Mesh, place: &Place) -> Result<Target> {
     let Some(mut node): Option<Node> = mesh.nodes.get(&place.node).cloned() else {
@@ -269,43 +262,18 @@ fn add_server_actions(
     request: Request<'_>,
     server: &Endpoint,
 ) -> Result<()> {
-    let provides = request.service.provides.as_ref().ok_or_else(no_databases)?;
-    let variables = [
-        ("tag", request.call.tag),
-        ("root", request.call.place.root.as_str()),
-        ("service", request.service.name.as_str()),
-        ("number", &request.call.number.to_string()),
-        ("is_same", flag(request.call.is_same)),
-        ("describes", flag(request.call.describes)),
-        ("is_forced", flag(request.is_forced)),
-    ];
-    let connection = provides.connection(request.service.admin_endpoint(server.clone()));
-    let engine = match &provides.provider {
-        Provider::Rabbitmq(broker) => broker.count_script(
-            &request
-                .call
-                .items
-                .iter()
-                .map(Item::name)
-                .collect::<Vec<_>>(),
-        ),
-        _ => provides
-            .provider
-            .data_script(owner(request), &connection, &variables)
-            .ok_or_else(no_databases)?,
+    let call = request.call;
+    let arguments = ServerCall {
+        root: call.place.root.as_str(),
+        tag: call.tag,
+        number: call.number,
+        is_same: call.is_same,
+        describes: call.describes,
+        is_forced: request.is_forced,
+        vhosts: &call.items.iter().map(Item::name).collect::<Vec<_>>(),
     };
-    let traits = request.service.traits();
-    let engine = request.service.admin_script(engine);
-    let installs_locales = traits.uses_system_locales
-        && provides.provider.is_on_its_machine()
-        && !request.service.server_units().is_empty();
-    script
-        .set("engine", &engine)
-        .set("loads_in_place", flag(traits.loads_dumps_in_place))
-        .set("shuts_by_list", flag(traits.shuts_by_list))
-        .set("installs_locales", flag(installs_locales));
-    data_scripts::add_server(script);
-    Ok(())
+    let provider = (&request.mesh.name, request.service);
+    data_scripts::add_server(script, provider, server, &arguments).ok_or_else(no_databases)
 }
 
 /// The admin's password, or an empty line. `-` stands for the generated one of Redis, which its machine has on record.
@@ -325,21 +293,8 @@ fn password_line(request: Request<'_>) -> Result<Vec<u8>> {
 /// `holder` is the name under which the machine has the service.
 fn add_review_settings(settings: &mut ShellScript, request: Request<'_>, holder: &ServiceName) {
     let service = request.service;
-    let templates = service
-        .files
-        .iter()
-        .filter_map(|file| match (&file.path, &file.content) {
-            (FilePath::Release(path), FileContent::Template(_)) => {
-                Some(format!("services/{holder}/{path}"))
-            }
-            _ => None,
-        });
-    settings
-        .set(
-            "request_templates",
-            &templates.collect::<Vec<_>>().join("\n"),
-        )
-        .set("subpath", request.call.subpath.unwrap_or_default());
+    data_scripts::set_templates(settings, service, holder);
+    settings.set("subpath", request.call.subpath.unwrap_or_default());
     // A backup has only the paths that the machine keeps.
     if request.call.action == Action::FindUnsaved {
         let paths: Vec<_> = service.persist.iter().map(ToString::to_string).collect();
@@ -350,14 +305,10 @@ fn add_review_settings(settings: &mut ShellScript, request: Request<'_>, holder:
 }
 
 fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
-    let owner = request.service.owner.as_ref();
-    let image = &request.service.application.image;
     if request.call.action == Action::Shut {
         container_data::define_in(script);
     }
     script
-        .set("has_image", flag(image.is_some()))
-        .set("owner", owner.map_or("", |owner| owner.as_str()))
         .set("parent", request.call.parent.unwrap_or_default())
         .set("subpath", request.call.subpath.unwrap_or_default())
         .set("excluded", &request.call.excluded.join("\n"));

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::compose::World;
 use crate::compose::replacements;
 use crate::compose::rules::data::{
-    database_of, destination, is_data_server, is_served_on, leftovers, place_on,
+    by_database, database_of, destination, is_data_server, is_served_on, leftovers, place_on,
 };
 use crate::compose::rules::grants;
 use crate::kinds::{Account, Owner};
@@ -315,20 +315,7 @@ fn flag_destination(
 
 /// The grants for each database of `provider`: those of its writers, or all if it has none.
 pub(crate) fn databases(world: &World<'_>, provider: &ServiceName) -> BTreeMap<String, Vec<Grant>> {
-    let mut all = BTreeMap::<_, Vec<_>>::new();
-    for grant in grants::owners(world, provider) {
-        if let Some(database) = database_of(&grant) {
-            all.entry(database.to_owned()).or_default().push(grant);
-        }
-    }
-    for grants in all.values_mut().filter(|grants| grants.iter().any(writes)) {
-        grants.retain(writes);
-    }
-    all
-}
-
-pub(crate) fn writes(grant: &Grant) -> bool {
-    grant.wants.sql().is_some_and(|wants| wants.writes())
+    by_database(grants::owners(world, provider))
 }
 
 /// The databases that the grants of `service` name, or else its persistent paths.

@@ -20,8 +20,9 @@ use super::parse::reader::read;
 use super::parse::source::{Sources, Texts};
 use super::parse::strings::Versions;
 use super::parse::{
-    consumption, container, firewall, image, job_queues, misplaced_keys, notify, provider_options,
-    raw, renamed, service, service_settings, setup, signals, syntax, tunnel, variables, web,
+    backup, consumption, container, firewall, image, job_queues, misplaced_keys, notify,
+    provider_options, raw, renamed, service, service_settings, setup, signals, syntax, tunnel,
+    variables, web,
 };
 use super::tree::{EmptySubmodule, PrivateFiles, SourceDirectory};
 use super::validate;
@@ -269,6 +270,7 @@ fn load_all(
     let mut drafts = service::read_all(&items.services, &absolute, &private, &mut problems);
     let signals = signals::read(&items, context, &machines, &mut problems);
     let notify = notify::read(items.notify, environment.is_some(), &mut problems);
+    let backup = backup::read(&items, environment, &mut problems);
     // After a syntax error, references into the unparsed part would be falsely reported as unknown.
     if parsed.complete {
         if let Some(name) = &settings.name {
@@ -288,7 +290,7 @@ fn load_all(
         job_queues::protect(&mut drafts);
         service_settings::validate(&drafts, &mut problems);
         firewall::reserve_name(&drafts, &machines, &mut problems);
-        notify::reserve_name(&drafts, &mut problems);
+        notify::reserve_names(&drafts, &mut problems);
         if settings.encryption.is_on() {
             tunnel::validate(&items, &machines, &mut problems);
         }
@@ -385,6 +387,7 @@ fn load_all(
             manages_sites: signals::is_managed(&items),
             encryption: settings.encryption,
             notify,
+            backup,
             unnamed_environment: environment
                 .and_then(|name| super::parse::environment::unnamed(name, &parsed.tables)),
             kept_hosts: Default::default(),

@@ -29,8 +29,9 @@ pub(crate) use model::variables::Variables;
 pub(crate) use model::{
     Become, BecomePassword, Consumption, CourierKind, FileContent, FileDeclaration, FileMode,
     FilePath, Hold, Limits, Move, Node, Owner, Provides, Resources, SITE_SERVICE, SecretSource,
-    Service, Signals, application, caches, copies, drain, engine_option, env_text, firewall, image,
-    is_generated_service, links, notify, persist, runtime, setup, supervisor, tunnel, web,
+    Service, Signals, application, backup, caches, copies, drain, engine_option, env_text,
+    firewall, image, is_generated_service, is_unattended_service, links, notify, persist, runtime,
+    setup, supervisor, tunnel, web,
 };
 pub use model::{Mesh, Recipient};
 pub(crate) use name_setting::declared_name;

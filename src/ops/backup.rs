@@ -1,12 +1,15 @@
 //! `grid backup`. A file appears only once its archive is whole, and a backup without problems has all deployed data.
 
 pub(crate) mod directory;
+pub(crate) mod job;
+pub(crate) mod listing;
 mod mesh;
 mod order;
 pub(crate) mod retention;
 mod review;
-mod secrets;
+pub(super) mod secrets;
 pub(crate) mod storage;
+pub(super) mod uploads;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
@@ -23,9 +26,10 @@ use crate::data::backup::{Progress, Source, Survey};
 use crate::data::inventory::{Inventory, kind_of};
 use crate::data::{DataError, Ledger, Result};
 use crate::mesh::{Recipient, Service};
+use crate::provision::secrets::backup_proof;
 use crate::state::deployment::DeploymentUpdate;
 use crate::store::{Change, Identity, MeshStore, Patience, Store, StoreError};
-use crate::types::{NodeName, ServiceName};
+use crate::types::{NodeName, Secret, ServiceName};
 
 pub(crate) const NO_DATA: &str = "no machine has its data yet";
 
@@ -91,6 +95,8 @@ pub(crate) struct Backup<'a> {
     /// Must be locked if `stops` is set.
     pub store: &'a mut MeshStore,
     pub recipients: &'a [Recipient],
+    /// The secret of `[backup]`, if the store has one.
+    pub proof_secret: Option<&'a Secret>,
     /// Whether a service stops while its files are copied.
     pub stops: bool,
     /// Whether the operator accepts the parts that are empty or omitted now.
@@ -206,13 +212,14 @@ impl Backup<'_> {
             self.recipients,
         );
         let entries = sources.iter().map(|source| source.entry.clone()).collect();
-        let header = Header::new(
+        let mut header = Header::new(
             &loaded.mesh.name,
             loaded.environment(),
             &service.name,
             kind_of(service),
             entries,
         );
+        header.proof = (self.proof_secret).map(|root| backup_proof(root, &service.name, None));
         let patience = Patience {
             is_interrupted: &|| control.gate.is_interrupted(),
             is_urgent: self.will_stop(service) || !stopped.is_empty(),

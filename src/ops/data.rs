@@ -4,20 +4,16 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 
-use crate::compose::rules::data::{is_data_server, place_on};
+pub(crate) use crate::compose::rules::data::has_data;
+use crate::compose::rules::data::{deployed_kind, is_data_server, place_on};
 use crate::compose::sources::Sources;
 use crate::data::DataControl;
 use crate::data::event::DataEvent;
-use crate::data::inventory::deployed_kind;
 use crate::delivery::{Couriers, Gate, Secrets};
 use crate::mesh::{Loaded, Service};
 use crate::state::data::Place;
 use crate::store::State;
 use crate::types::{Finding, NodeName, ServiceName, StoreId};
-
-pub(crate) fn has_data(service: &Service) -> bool {
-    is_data_server(service) || !service.persist.is_empty()
-}
 
 /// Whether grid can keep the writers of `service` out.
 pub(crate) fn can_shut_out(service: &Service) -> bool {

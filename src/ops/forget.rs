@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::identities::valid_certificate_warning;
+use crate::compose::rules::data::deployed_kind;
 use crate::compose::rules::identities::in_use;
 use crate::compose::site;
 use crate::compose::sources::Sources;
 use crate::compose::tunnel::has_tunnel;
-use crate::data::inventory::deployed_kind;
 use crate::data::tracking::with_known_copies;
 use crate::mesh::{Loaded, Mesh, Move, SITE_SERVICE};
 use crate::push::{DeployOptions, Record, adopt, deployed_exposures};

@@ -83,7 +83,8 @@ pub(crate) fn release(
     }))
 }
 
-/// `mesh` with each service also on the machines that it has yet to leave. A retained balancer may be dead.
+/// `mesh` with each service also on the machines that it has yet to leave, and with the backup job.
+/// A retained balancer may be dead.
 pub(crate) fn with_running_instances(mesh: &Mesh, state: &State, includes_retained: bool) -> Mesh {
     let (world, mut running) = (state.world(mesh), mesh.clone());
     let counts = |node: &&NodeName| {
@@ -94,6 +95,7 @@ pub(crate) fn with_running_instances(mesh: &Mesh, state: &State, includes_retain
             .nodes
             .extend(world.uses.holders(name).filter(counts).cloned());
     }
+    super::backup::job::add_to(&mut running, &state.fleet);
     running
 }
 

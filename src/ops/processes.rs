@@ -13,6 +13,7 @@ use serde::Serialize;
 use crate::delivery::invocation::Invocation;
 use crate::delivery::{Couriers, Secrets, Target};
 use crate::mesh::application::ProcessName;
+use crate::mesh::backup::BACKUP_SERVICE;
 use crate::mesh::copies::{copy_name, parse_copy_name};
 use crate::state::Release;
 use crate::types::shell::ShellScript;
@@ -229,7 +230,11 @@ fn units(prefix: &str, release: &Release) -> Vec<Unit> {
         let held = release.services.get(&unit.service);
         held.is_some_and(|held| held.stops_process(&unit.service, &unit.process))
     };
+    // The backup job writes its own units, so that their failure fails no send.
+    let backup = format!("{prefix}{BACKUP_SERVICE}.{}", release.node);
+    let has_backup = release.services.contains_key(BACKUP_SERVICE);
     paths
+        .chain(has_backup.then_some(backup.as_str()))
         .filter_map(unit)
         .filter(|unit| !is_stopped(unit))
         .collect()

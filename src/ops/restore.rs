@@ -1,10 +1,14 @@
 //! `grid restore`. Nothing changes before the whole archive is verified and has its targets.
 
+pub(crate) mod backups;
 pub(crate) mod beside;
 mod health;
+mod lost_store;
+mod manual;
 pub(crate) mod recovery;
 mod secrets;
 pub(crate) mod sequence;
+pub(crate) mod timeline;
 
 use std::collections::BTreeMap;
 use std::fs::File;

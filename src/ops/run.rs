@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::mesh::application::{ProcessName, Schedule, unit_prefix};
+use crate::mesh::backup::BACKUP_SERVICE;
 use crate::mesh::{Mesh, Service};
 use crate::store::State;
 use crate::types::NodeName;
@@ -40,6 +41,14 @@ pub(crate) fn job_machines(
     service: &Service,
     (job, schedule): (&ProcessName, &Schedule),
 ) -> BTreeSet<NodeName> {
+    if service.name.as_str() == BACKUP_SERVICE {
+        return service
+            .nodes
+            .get(job.as_str())
+            .cloned()
+            .into_iter()
+            .collect();
+    }
     let timer = format!("/{}{job}.timer", unit_prefix(&mesh.name, &service.name));
     let has_timer = |node: &&NodeName| {
         let held = state

@@ -4,7 +4,7 @@ use super::sources::without_line_end;
 use crate::compose::tunnel::has_tunnel;
 use crate::mesh::tunnel::TUNNEL_SECRET;
 use crate::mesh::{Loaded, Mesh, SecretSource};
-use crate::provision::secrets::{mint, mint_for_tunnels};
+use crate::provision::secrets::{mint, mint_root};
 use crate::store::{Change, State, SystemRandom};
 use crate::types::text::short_list;
 use crate::types::{Secret, SecretName, nearest};
@@ -44,10 +44,7 @@ pub(crate) fn rotate(
         if !nodes.is_empty() {
             return Err(RotateError::TunnelRemains(nodes));
         }
-        return Ok(Change::Secret(
-            secret.clone(),
-            mint_for_tunnels(&mut SystemRandom),
-        ));
+        return Ok(Change::Secret(secret.clone(), mint_root(&mut SystemRandom)));
     }
     match mint(mesh, secret, &mut SystemRandom) {
         Some(value) => Ok(Change::Secret(secret.clone(), value)),

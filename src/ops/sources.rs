@@ -366,6 +366,10 @@ impl Sources for FsSources {
         cache.secrets.get(name)?.clone().ok()
     }
 
+    fn recipients(&self) -> Vec<String> {
+        self.sealed_for.clone()
+    }
+
     fn told_secrets(&self) -> Vec<Secret> {
         let cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         cache.secrets.values().flatten().cloned().collect()

@@ -137,7 +137,9 @@ pub(super) fn conclude(
     }
     add_keeping(&mut report, inputs, state, progress);
     add_maintenance(&mut report, inputs, &world, progress);
-    for (name, fault) in &progress.images.older {
+    let key = progress.backup.refusal.iter();
+    let key = key.filter_map(|fault| Some((fault.service.as_ref()?, fault)));
+    for (name, fault) in progress.images.older.iter().chain(key) {
         report.refused.extend([(name.clone(), fault.to_string())]);
         inputs.note(fault.clone());
     }

@@ -14,6 +14,7 @@
 
 mod accounts;
 mod action;
+mod backup_key;
 mod batch;
 #[cfg(debug_assertions)]
 mod cache_check;
@@ -291,6 +292,8 @@ pub(crate) struct Hooks<'a> {
     pub confirm_stopped: Option<&'a dyn Fn(&ServiceName) -> bool>,
     /// Asks the operator a question that `--yes` does not answer. Default: the answer is no.
     pub ask: Option<&'a dyn Fn(&str) -> bool>,
+    /// Default: machines may have any key of `[backup]`.
+    pub test_key: Option<backup_key::KeyTest<'a>>,
     /// Receives each step before it runs.
     pub plan: Option<&'a RefCell<plan::Plan>>,
     /// Default: the machines that the couriers reach.

@@ -68,6 +68,7 @@ impl Planner<'_> {
             tunnels: self.tunnel_schedule(),
             restrictions: self.progress.isolation.restrictions(),
             kept: Arc::clone(&self.progress.keeping.restrictions),
+            held_backups: self.progress.backup.held.clone(),
             restarted: self.inputs.deploy.scope.restarted().cloned(),
             ..Schedule::default()
         };

@@ -11,6 +11,7 @@ type Stage = fn(&Planner<'_>) -> Steps;
 /// Composition needs the secrets, the places of data, the IDs of images and the reachable balancers. These are planned once.
 const PREPARATIONS: &[Stage] = &[
     |planner| boxed(planner.adopt_secrets()),
+    |planner| boxed(planner.test_backup_keys()),
     |planner| boxed(planner.resume_transfers()),
     |planner| boxed(planner.compare_relocated_disks()),
     |planner| boxed(planner.count_data_left_behind()),

@@ -12,8 +12,9 @@ pub use super::file_list::FileEntry;
 use super::steps::{LEADER_MARKER, WEB_MARKER};
 use crate::kinds::{Endpoint, Provider, Wants};
 use crate::mesh::Owner;
-use crate::mesh::is_generated_service;
+use crate::mesh::backup::BACKUP_SERVICE;
 use crate::mesh::notify::WATCH_SERVICE;
+use crate::mesh::{is_generated_service, is_unattended_service};
 use crate::types::{Digest, Generation, MeshName, NodeName, ServiceName};
 
 /// The manifest format that this version writes.
@@ -179,9 +180,16 @@ impl Step {
 }
 
 impl Manifest {
-    /// Whether `file` is an empty grant list with an admin password, which may no longer be a declared secret.
+    /// Whether `file` is a command with a secret that no search may find: a key or a proof of the backup job, a URL of
+    /// the watch, or an empty grant list with an admin password, which may no longer be a declared secret.
     pub(crate) fn is_secret_command(&self, file: &FileEntry) -> bool {
         let path = file.path.as_str().strip_prefix("commands/");
+        match path.and_then(|path| path.split_once('/')) {
+            Some((BACKUP_SERVICE, "key" | "secrets")) => return true,
+            Some((BACKUP_SERVICE, name)) => return name.starts_with("proof."),
+            Some((WATCH_SERVICE, "webhook" | "heartbeat")) => return true,
+            _ => {}
+        }
         path.and_then(|path| self.services.get(path.strip_suffix("/empty")?))
             .and_then(|service| service.provides.as_ref()?.kind().admin_secret())
             .is_some()
@@ -211,8 +219,8 @@ impl Manifest {
     pub fn apply_order(&self) -> Vec<&ServiceName> {
         let mut left: Vec<(&ServiceName, &ServiceManifest)> = self.services.iter().collect();
         // A port is closed before its server starts, and a route exists before its client does. No service waits for
-        // the watch.
-        left.sort_by_key(|(name, _)| (name.as_str() == WATCH_SERVICE, !is_generated_service(name)));
+        // the watch or the backup job.
+        left.sort_by_key(|(name, _)| (is_unattended_service(name), !is_generated_service(name)));
         let leaders: Vec<_> = self
             .services
             .iter()

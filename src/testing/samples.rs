@@ -24,6 +24,7 @@ pub fn mesh(name: MeshName) -> Mesh {
         manages_sites: false,
         encryption: Encryption::Unset,
         notify: None,
+        backup: None,
         unnamed_environment: None,
         kept_hosts: Default::default(),
         recorded: Default::default(),

@@ -13,6 +13,7 @@ mod mesh;
 mod moment;
 mod own_migrations;
 mod retention;
+mod scheduled;
 mod secrets;
 mod slow_buckets;
 mod snapshots;

@@ -20,6 +20,7 @@ use crate::compose::rules::data::is_data_server;
 use crate::data::DataError;
 use crate::data::archive::FILES;
 use crate::mesh::Service;
+use crate::mesh::backup::BACKUP_SECRET;
 use crate::ops::backup::directory::BackupDirectory;
 use crate::ops::backup::storage::Storage;
 use crate::ops::backup::{
@@ -33,27 +34,31 @@ use crate::types::FindingKind;
 /// Arguments of `grid backup`.
 #[derive(Debug, Args)]
 #[command(
-    override_usage = "grid backup [OPTIONS] <SERVICE> [FILE]\n       grid backup [OPTIONS] --all <DIR>"
+    override_usage = "grid backup [OPTIONS] <SERVICE> [FILE]\n       grid backup [OPTIONS] --all <DIR>\n       grid backup [OPTIONS] --list <DIR>"
 )]
 #[command(after_help = "Examples:\n  \
     grid backup --all backups         all data and the store, into a new dated directory\n  \
     grid backup --all s3://b/prod     the same, into a bucket\n  \
     grid backup db db.age --verify    the databases of a provider, with a trial restore\n  \
     grid backup app app.age --stop    the `persist` paths, while the service is stopped\n  \
-    grid backup db > db.age           to standard output\n\n\
+    grid backup db > db.age           to standard output\n  \
+    grid backup --list s3://b/prod    the scheduled and manual backups there\n\n\
     Archives are encrypted for the store's recipients. A database is dumped in one transaction. Files are copied while \
     the service runs, unless you pass --stop. The exit status is 4 if the backup was written, but lacks a part or will \
     not restore as it is.\n\n\
     PostgreSQL, MySQL and a Redis with `data = true` are copied. The data of other providers is left out.")]
 pub struct Arguments {
     /// A provider with data, or a service with `persist`
-    #[arg(value_name = "SERVICE", required_unless_present = "all")]
+    #[arg(value_name = "SERVICE", required_unless_present_any = ["all", "list"])]
     service: Option<String>,
     /// The file to write, or s3://BUCKET/PATH. Default: standard output
     file: Option<PathBuf>,
     /// Save every database, all `persist` data and the store in a new directory below DIR, which may be s3://BUCKET/PATH
     #[arg(long, value_name = "DIR", conflicts_with_all = ["service", "node"], value_hint = clap::ValueHint::DirPath)]
     all: Option<PathBuf>,
+    /// List this mesh's scheduled and manual backups below DIR, which may be s3://BUCKET/PATH
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["service", "all", "keep", "accept_empty", "verify", "stop", "node"], value_hint = clap::ValueHint::DirPath)]
+    list: Option<PathBuf>,
     /// With --all: after a complete backup, delete those that are older than the newest N complete ones
     #[arg(long, value_name = "N", conflicts_with = "service", value_parser = clap::value_parser!(u16).range(1..))]
     keep: Option<u16>,
@@ -84,6 +89,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
 
 fn back_up(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     context.work_from(Basis::deployed(&arguments.service));
+    if let Some(place) = &arguments.list {
+        return super::backup_list::run(context, place);
+    }
     let reading = context.reading()?;
     let (mut view, directory) = match &arguments.all {
         Some(parent) => {
@@ -273,6 +281,7 @@ fn with_backup<T>(
         ),
         store,
         recipients: &reading.sealed_for,
+        proof_secret: reading.state.provisions.secrets.get(BACKUP_SECRET),
         stops,
         accepts_empty: arguments.accept_empty,
         verifier: arguments.verify.then(|| context.identity()).transpose()?,

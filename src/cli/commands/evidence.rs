@@ -309,6 +309,10 @@ fn row(process: &ProcessView) -> Vec<Line> {
 }
 
 /// Formats an age in the largest unit that gives a value of at least 2.
+pub(super) fn age_of(time: jiff::Timestamp, now: jiff::Timestamp) -> String {
+    ago((now.as_second() - time.as_second()).try_into().unwrap_or(0))
+}
+
 pub(super) fn ago(seconds: u64) -> String {
     for (unit, name) in [(86_400, "d"), (3_600, "h"), (60, "min")] {
         if seconds >= 2 * unit {

@@ -3,6 +3,7 @@
 mod accounts;
 mod assign;
 mod backup;
+mod backup_list;
 mod change;
 mod check;
 mod completions;

@@ -2,6 +2,7 @@
 
 mod beside;
 mod recovery;
+mod source;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,10 +10,8 @@ use std::time::Duration;
 use clap::Args;
 
 use super::data::{
-    access, choose_deployed, confirm, confirm_stopped, failure, hints, report_problems,
-    with_json_failure,
+    access, choose_deployed, confirm, confirm_stopped, hints, report_problems, with_json_failure,
 };
-use crate::cli::backup_path;
 use crate::cli::context::{Context, Writing};
 use crate::cli::duration::parse_wait;
 use crate::cli::exit::CommandError;
@@ -25,7 +24,7 @@ use crate::delivery::Couriers;
 use crate::ops::backup::storage::Storage;
 use crate::ops::data::DataFailure;
 use crate::ops::layout::awaited_elsewhere;
-use crate::ops::restore::{Restore, RestoredArchive, open_archive};
+use crate::ops::restore::{Restore, RestoredArchive};
 use crate::ops::store::Basis;
 use crate::store::{Change, Store as _};
 use crate::types::FindingKind;
@@ -37,6 +36,7 @@ use crate::types::FindingKind;
 )]
 #[command(after_help = "Examples:\n  \
     grid restore db db.age                  each database goes to the one that its consumer has now\n  \
+    grid restore db s3://b/prod             from the newest complete backup below that path\n  \
     grid --env staging restore db db.age    into another environment\n  \
     grid restore app app.age --from web1    the files of one machine, to each of the service's machines\n  \
     grid restore db db.age --beside         next to the live databases, which stay in use\n  \
@@ -51,10 +51,11 @@ pub struct Arguments {
     /// A provider with data, or a service with `persist`
     #[arg(value_name = "SERVICE", required_unless_present = "all")]
     service: Option<String>,
-    /// The file that `grid backup` wrote, s3://BUCKET/PATH, or - for standard input
+    /// An archive, a directory whose newest complete archive is taken, or - for standard input. Both may be
+    /// s3://BUCKET/PATH
     #[arg(required_unless_present = "all")]
     file: Option<PathBuf>,
-    /// Recover the mesh from this directory of a whole backup, or from the newest complete one below it. DIR may be
+    /// Recover the mesh from this directory of a whole backup, or from the newest complete archives below it. DIR may be
     /// s3://BUCKET/PATH
     #[arg(long, value_name = "DIR", conflicts_with_all = ["service", "node", "from", "only"], value_hint = clap::ValueHint::DirPath)]
     all: Option<PathBuf>,
@@ -70,7 +71,8 @@ pub struct Arguments {
     /// Load the databases next to the live ones, for the admin only. Replaces and stops nothing
     #[arg(long, conflicts_with_all = ["all", "node", "from", "force"])]
     beside: bool,
-    /// Proceed although the restore cannot be rehearsed, or the old data cannot be kept
+    /// Proceed although the restore cannot be rehearsed, the old data cannot be kept, or the store that could verify a
+    /// scheduled backup is lost
     #[arg(long)]
     force: bool,
     /// With --all: recover even if the last push used a newer declaration or a newer version of grid
@@ -114,8 +116,8 @@ fn restore_service(
     context
         .choose(directory, loaded.declared(), &arguments.node)
         .or_else(|_| context.choose(directory, &loaded.mesh, &arguments.node))?;
-    let (storage, file) = backup_path::file(&context.ui, file)?;
-    let archive = open_archive(&storage, &file, context.identity()?).map_err(failure)?;
+    let (storage, file, archive) =
+        source::open(context, (arguments, &reading), &service.name, file)?;
     if arguments.beside {
         return beside::run(context, arguments, &reading, service, &archive);
     }
@@ -192,7 +194,7 @@ fn restore_locked(
     context.record_restore(&service.name);
     match restore.run(store, arguments.force) {
         Ok(problems) => {
-            let secrets = restore.changed_secrets(source, &context.identity()?);
+            let secrets = restore.changed_secrets(&access, source, &context.identity()?);
             report(
                 context,
                 &restore,

@@ -21,6 +21,11 @@ impl Context {
         self.basis = basis;
     }
 
+    /// Returns to the checkout, which must then have all its sources.
+    pub(in crate::cli) fn work_from_whole_checkout(&mut self) {
+        (self.basis, self.source_need) = (Basis::Checkout, SourceNeed::Required);
+    }
+
     /// Like [`Context::load`], with the mesh from which the command works.
     pub(in crate::cli) fn declaration(&self) -> Result<(Utf8PathBuf, Loaded), CommandError> {
         if self.basis.is_checkout() {

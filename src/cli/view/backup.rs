@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use crate::ops::backup::listing::ListedBackup;
 use crate::ops::backup::retention::EmptiedPart;
 use crate::ops::backup::{AcceptedDatabases, SavedArchive};
 use crate::ops::data::DataFailure;
@@ -18,6 +19,9 @@ pub(crate) struct BackupView {
     pub directory: Option<PathBuf>,
     /// The archives that were written.
     pub archives: Vec<SavedArchive>,
+    /// With `--list`: the backups that exist, oldest first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backups: Option<Vec<ListedBackup>>,
     /// With `--all`: the data that grid cannot copy.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unsupported: BTreeSet<String>,

@@ -1,13 +1,14 @@
 //! Rule 9, data: a service waits while the place that it would use lacks the live copy of its data.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::grants;
 use crate::compose::World;
 use crate::kinds::Endpoint;
 use crate::mesh::{Mesh, Service};
 use crate::state::data::{CopyState, LiveCopy, Place, ServiceData};
-use crate::state::manifest::{Grant, Grants};
+use crate::state::manifest::{Grant, Grants, ServiceManifest};
+use crate::state::persist;
 use crate::types::{NodeName, ServiceName};
 
 /// Whether `service` is an SQL provider, or a Redis with `data = true`.
@@ -17,6 +18,64 @@ pub(crate) fn is_data_server(service: &Service) -> bool {
 
 pub(crate) fn database_of(grant: &Grant) -> Option<&str> {
     grant.wants.database_of(&grant.consumer)
+}
+
+/// The kind of the data in persistent paths.
+pub(crate) const FILES: &str = "files";
+
+pub(crate) fn has_data(service: &Service) -> bool {
+    is_data_server(service) || !service.persist.is_empty()
+}
+
+/// The kind of data that an acknowledged service has, if grid can copy it.
+pub(crate) fn deployed_kind(name: &ServiceName, held: &ServiceManifest) -> Option<&'static str> {
+    match &held.provides {
+        Some(provider) if provider.holds_data() => Some(provider.name()),
+        _ => held.command(name, persist::FILE).map(|_| FILES),
+    }
+}
+
+pub(crate) fn writes(grant: &Grant) -> bool {
+    grant.wants.sql().is_some_and(|wants| wants.writes())
+}
+
+/// The grants of each database's writers, or else of its readers. They come from the next grant list, and for the
+/// databases that it lacks, from the `listed` grants and the consumers that are revoked or unassigned.
+pub(crate) fn database_users<'g>(
+    world: &World<'_>,
+    provider: &ServiceName,
+    listed: impl Iterator<Item = &'g Grant>,
+) -> BTreeMap<String, Vec<Grant>> {
+    let (mesh, provisions) = (world.mesh, world.provisions);
+    let listed = listed.filter(|grant| !grants::is_sharing(mesh, provisions, provider, grant));
+    let declared = provisions.of(provider).filter_map(|(consumer, provision)| {
+        let consumption = mesh.services.get(consumer)?.consumes.get(provider)?;
+        Some(Grant {
+            consumer: consumer.clone(),
+            generation: provision.newest().generation,
+            wants: consumption.wants.clone(),
+        })
+    });
+    let next = grants::owners(world, provider);
+    let writers = next.iter().filter(|grant| writes(grant));
+    let written: BTreeSet<_> = writers.map(database_of).collect();
+    let others = listed.cloned().chain(declared);
+    let others = others.filter(|grant| !written.contains(&database_of(grant)));
+    by_database(others.chain(next.iter().cloned()).collect())
+}
+
+/// The grants for each database: those of its writers, or all if it has none.
+pub(crate) fn by_database(grants: Grants) -> BTreeMap<String, Vec<Grant>> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    for grant in grants {
+        if let Some(database) = database_of(&grant) {
+            all.entry(database.to_owned()).or_default().push(grant);
+        }
+    }
+    for grants in all.values_mut().filter(|grants| grants.iter().any(writes)) {
+        grants.retain(writes);
+    }
+    all
 }
 
 /// The declared place of the data of `service` on `node`.

@@ -38,7 +38,8 @@ classify() {
 			# Only a job whose timer is on this machine has a paragraph without a type.
 			if (split(id, part, ".") == 5 && unit["Type"] == "") {
 				job = part[3] " the job " part[3] "." part[4]
-				if (has_failed[id] || unit["JournalResult"] != "") print job " has failed"
+				# The check of the backup job has the details.
+				if ((has_failed[id] || unit["JournalResult"] != "") && part[3] != "grid-backup") print job " has failed"
 				if (unit["Overdue"] != "") print job " is overdue"
 			}
 			split("", unit)
@@ -47,6 +48,10 @@ classify() {
 		!NF { end_unit() }
 		$1 == "end" { has_ended = 1 }
 		/^warning \/.* has only / { print "- the disk of " $2 " is nearly full" }
+		match($0, /^fault grid-backup the backup (of [a-z0-9-]+ )?(has failed|is overdue|is incomplete)/) {
+			print substr($0, 7, RLENGTH - 6)
+			next
+		}
 		$1 == "unhealthy" || $1 == "fault" { is_unhealthy[$2] = 1 }
 		/^(unhealthy|warning) [^ ]+ failed to (renew the|order a) certificate / { is_unrenewed[$2] = 1 }
 		$1 == "info" && index(declared, " " $2 " ") && $5 <= soon {

@@ -3,25 +3,36 @@
 
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
+use std::sync::Arc;
 
 use age::stream::StreamReader;
 
 use super::tar_limits::TarLimits;
-use super::{END, FILES, FORMAT, HEADER, Header};
+use super::{END, Entry, FILES, FORMAT, HEADER, Header};
 use crate::data::{DataError, Result};
 use crate::store::age_header::AgeInput;
 use crate::store::{Identity, StoredObject};
+use crate::types::NodeName;
 
 const MAX_HEADER_BYTES: u64 = 16 << 20;
 const MAX_PADDING_BYTES: u64 = 1 << 20;
 
 /// An archive that was read to its end.
 pub(crate) struct Archive {
-    source: Source,
     identity: Identity,
     pub header: Header,
-    /// The position of each entry's first member in the decrypted stream.
-    offsets: Vec<u64>,
+    /// One for each entry of the header.
+    streams: Vec<Stream>,
+}
+
+/// The place of an entry's dump.
+#[derive(Clone)]
+struct Stream {
+    source: Arc<Source>,
+    /// The position of the entry in its source's own header.
+    index: usize,
+    /// The position of its first member in the decrypted stream.
+    offset: u64,
 }
 
 /// Gets the index and the stream of an entry.
@@ -33,16 +44,56 @@ enum Source {
 }
 
 impl Archive {
+    fn new(source: Source, identity: Identity, header: Header, offsets: Vec<u64>) -> Self {
+        let source = Arc::new(source);
+        let stream = |(index, offset)| Stream {
+            source: Arc::clone(&source),
+            index,
+            offset,
+        };
+        let streams = offsets.into_iter().enumerate().map(stream).collect();
+        Self {
+            identity,
+            header,
+            streams,
+        }
+    }
+
+    /// Makes one archive of some entries of several, each under the given machine. It has the time of the oldest.
+    pub fn join(mut parts: Vec<(Self, Vec<(usize, NodeName)>)>) -> Option<Self> {
+        parts.sort_by_key(|(archive, _)| archive.header.time);
+        let (oldest, _) = parts.first()?;
+        let mut header = Header {
+            entries: Vec::new(),
+            host: parts.iter().find_map(|(one, _)| one.header.host.clone()),
+            ..oldest.header.clone()
+        };
+        let (identity, mut streams) = (oldest.identity.clone(), Vec::new());
+        for (archive, entries) in parts {
+            for (index, node) in entries {
+                let entry = archive.header.entries.get(index)?.clone();
+                header.entries.push(Entry { node, ..entry });
+                streams.push(archive.streams.get(index)?.clone());
+            }
+        }
+        Some(Self {
+            identity,
+            header,
+            streams,
+        })
+    }
+
+    /// Reads only the start of an archive.
+    pub fn read_header(input: impl Read, identity: &Identity) -> Result<Header> {
+        let mut archive = tar::Archive::new(decrypt(input, identity)?);
+        read_header(&mut archive.entries().map_err(corrupt)?.raw(true)).map_err(corrupt)
+    }
+
     /// Authenticates every byte of `file`.
     pub fn verify(mut file: File, identity: Identity) -> Result<Self> {
         file.rewind().map_err(DataError::Io)?;
         let (header, offsets) = authenticate(&file, &identity, &mut |_, _| {})?;
-        Ok(Self {
-            source: Source::File(file),
-            identity,
-            header,
-            offsets,
-        })
+        Ok(Self::new(Source::File(file), identity, header, offsets))
     }
 
     /// Like [`Self::verify`], for an object in a bucket.
@@ -50,12 +101,7 @@ impl Archive {
         let mut reader = object.reader();
         let (header, offsets) = authenticate(&mut reader, &identity, &mut |_, _| {})
             .map_err(|error| reader.failure().map_or(error, DataError::Io))?;
-        Ok(Self {
-            source: Source::Object(object),
-            identity,
-            header,
-            offsets,
-        })
+        Ok(Self::new(Source::Object(object), identity, header, offsets))
     }
 
     /// Like [`Self::verify`], for a stream. At most `max_bytes` of it are copied to `file`, still encrypted.
@@ -69,12 +115,7 @@ impl Archive {
         };
         let (header, offsets) = authenticate(&mut spool, &identity, &mut |_, _| {})
             .map_err(|error| spool.error.unwrap_or(error))?;
-        Ok(Self {
-            source: Source::File(file),
-            identity,
-            header,
-            offsets,
-        })
+        Ok(Self::new(Source::File(file), identity, header, offsets))
     }
 
     /// Authenticates `input`, and shows each entry to `visit` before the rest is known to be whole.
@@ -84,9 +125,16 @@ impl Archive {
 
     /// Writes the stream of the entry at `index`.
     pub fn extract(&self, index: usize, output: &mut dyn Write) -> Result<()> {
-        let copied = match &self.source {
-            Source::File(file) => self.copy_members(file, index, output),
-            Source::Object(object) => self.copy_members(object.reader(), index, output),
+        let copied = match self
+            .streams
+            .get(index)
+            .map(|stream| (stream, &*stream.source))
+        {
+            Some((stream, Source::File(file))) => self.copy_members(file, stream, output),
+            Some((stream, Source::Object(object))) => {
+                self.copy_members(object.reader(), stream, output)
+            }
+            None => Err(io::ErrorKind::NotFound.into()),
         };
         copied.map_err(DataError::stream("read the archive"))
     }
@@ -94,13 +142,12 @@ impl Archive {
     fn copy_members(
         &self,
         mut input: impl Read + Seek,
-        index: usize,
+        &Stream { index, offset, .. }: &Stream,
         output: &mut dyn Write,
     ) -> io::Result<()> {
-        let offset = self.offsets.get(index).ok_or(io::ErrorKind::NotFound)?;
         input.rewind()?;
         let mut stream = decrypt(input, &self.identity).map_err(io::Error::other)?;
-        stream.seek(SeekFrom::Start(*offset))?;
+        stream.seek(SeekFrom::Start(offset))?;
         let mut archive = tar::Archive::new(stream);
         for member in archive.entries()?.raw(true) {
             let mut member = member?;

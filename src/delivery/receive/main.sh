@@ -41,6 +41,7 @@
 #   volumes/NAME          the mount points that hold persistent data; drop-in files of the service's units require them
 #   .stamp                a fresh value that tells a new address from a clone
 #   .stamp.NAME           the last push that migrated a database of this provider without sending to its machine
+#   .transfer.NAME        a restore or move of this service is in progress, so the backup job leaves it alone
 #   ceded                 the absolute paths that another mesh took over
 #   cache/NAME/           the cache of `build`
 #   set-aside/NAME/RUN/   files that a push would have deleted
@@ -60,6 +61,7 @@
 #   setup/.NAME.transfer  the unit and directory of a Redis server whose keys are being replaced
 #   setup/.NAME.stopped   the tag of the transfer that has stopped this consumer
 #   setup/.NAME.running   that tag, and the units that were running
+#   setup/.grid-backup.*  the time of the last scheduled backup, and the digest of the key that has passed its test
 #   lists/DIGEST/NAME/    a grant list that is newer than that release
 #   saved/PATH            the original of a file replaced at an absolute path; for a declared directory, its former mode
 #                         and owner

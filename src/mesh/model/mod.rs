@@ -1,6 +1,7 @@
 //! The types of a validated declaration. The deployed record stores them, so they may only gain optional fields.
 
 pub(crate) mod application;
+pub(crate) mod backup;
 pub(crate) mod caches;
 pub(crate) mod copies;
 pub(super) mod dependency_graph;
@@ -42,8 +43,8 @@ pub(crate) use self::node::BecomePassword;
 pub use self::node::{Become, CourierKind, Hold, Node, SiteFiles};
 use self::persist::PersistentPath;
 use self::policy::DeployPolicies;
-pub(crate) use self::service::is_generated_service;
 pub use self::service::{Consumption, Limits, Move, Provides, Service};
+pub(crate) use self::service::{is_generated_service, is_unattended_service};
 use self::setup::Setup;
 use self::tunnel::Encryption;
 use self::variables::Variables;
@@ -86,6 +87,8 @@ pub struct Mesh {
     pub(crate) encryption: Encryption,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) notify: Option<notify::Notify>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) backup: Option<backup::Backup>,
     pub(crate) unnamed_environment: Option<UnnamedEnvironment>,
     /// By provider: the host that its consumers keep while a push refuses the declared one.
     pub(crate) kept_hosts: BTreeMap<ServiceName, String>,
@@ -169,6 +172,7 @@ impl Mesh {
             manages_sites: self.manages_sites,
             encryption: self.encryption,
             notify: self.notify.clone(),
+            backup: self.backup.clone(),
             unnamed_environment: self.unnamed_environment.clone(),
             kept_hosts: self.kept_hosts.clone(),
             recorded: Recorded::default(),

@@ -13,19 +13,20 @@ use super::image::ImageSource;
 use super::persist::PersistentPath;
 use super::setup::Setup;
 use super::web::{OVERLAP_PACKAGES, Route};
-use super::{FileDeclaration, Owner, ServiceSignals, firewall, notify, tunnel};
+use super::{FileDeclaration, Owner, ServiceSignals, backup, firewall, notify, tunnel};
 use crate::kinds::{Connection, Endpoint, ExecOptions, Provider, Traits, Wants};
 use crate::mesh::GitignoreSource;
 use crate::types::{Command, MeshName, NodeName, ReleasePath, ScrapeUrl, ServiceName};
 
-/// Whether `name` is a service that grid adds to releases: the firewall, the tunnel or the watch.
+/// Whether `name` is a service that grid adds to releases: the firewall, the tunnel, the watch or the backup job.
 pub(crate) fn is_generated_service(name: &ServiceName) -> bool {
-    [
-        firewall::FIREWALL_SERVICE,
-        tunnel::TUNNEL_SERVICE,
-        notify::WATCH_SERVICE,
-    ]
-    .contains(&name.as_str())
+    [firewall::FIREWALL_SERVICE, tunnel::TUNNEL_SERVICE].contains(&name.as_str())
+        || is_unattended_service(name)
+}
+
+/// Whether `name` is the watch or the backup job. They run on timers, and no other service depends on them.
+pub(crate) fn is_unattended_service(name: &ServiceName) -> bool {
+    [notify::WATCH_SERVICE, backup::BACKUP_SERVICE].contains(&name.as_str())
 }
 
 /// Files and commands deployed to machines. A service can be a provider, a consumer, or both.

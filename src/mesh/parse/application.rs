@@ -306,7 +306,7 @@ fn directives(table: &raw::application::Section, problems: &mut Vec<Problem>) ->
 }
 
 /// Finds the common mistakes. The machine's systemd checks the rest before the version is activated.
-fn invalid_calendar(calendar: &At<String>) -> Option<Problem> {
+pub(super) fn invalid_calendar(calendar: &At<String>) -> Option<Problem> {
     let text = calendar.value.as_str();
     let fields: Vec<&str> = text.split(' ').filter(|field| !field.is_empty()).collect();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || " *,./:~+_-".contains(c);

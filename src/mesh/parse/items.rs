@@ -30,6 +30,8 @@ pub(crate) struct Items<'a> {
     pub tags: BTreeMap<&'a str, Input<'a>>,
     /// The entries of `[vars]`.
     pub vars: BTreeMap<&'a str, Input<'a>>,
+    /// `[backup]`.
+    pub backup: Option<Input<'a>>,
     /// `[notify]`.
     pub notify: Option<Input<'a>>,
     /// `[signals]`.
@@ -48,6 +50,7 @@ impl<'a> Items<'a> {
                 match name {
                     "mesh" => merge_single(&mut items.mesh, input, sources, problems),
                     "defaults" => merge_single(&mut items.defaults, input, sources, problems),
+                    "backup" => merge_single(&mut items.backup, input, sources, problems),
                     "notify" => merge_single(&mut items.notify, input, sources, problems),
                     "signals" => merge_single(&mut items.signals, input, sources, problems),
                     "secrets" => {

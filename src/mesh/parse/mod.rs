@@ -2,6 +2,7 @@
 
 mod application;
 mod assets;
+pub(super) mod backup;
 mod become_password;
 mod caches;
 pub(crate) mod calendar;

@@ -5,7 +5,8 @@ use super::raw;
 use super::reader;
 use super::service::Drafts;
 use crate::mesh::application::is_template;
-use crate::mesh::diagnostics::span::{OVERLAY_FILE, Problem};
+use crate::mesh::backup::BACKUP_SERVICE;
+use crate::mesh::diagnostics::span::{At, OVERLAY_FILE, Problem};
 use crate::mesh::notify::{Notify, WATCH_SERVICE};
 
 pub(crate) fn read(
@@ -20,16 +21,7 @@ pub(crate) fn read(
     let raw = (table.ok()).and_then(|table| reader::read::<raw::Notify>(table, &mut found));
     let (webhook, heartbeat) = raw.map_or((None, None), |raw| (raw.webhook, raw.heartbeat));
     for url in webhook.iter().chain(&heartbeat) {
-        let cause = if is_template(&url.value) {
-            let engine = minijinja::Environment::new();
-            let error = engine.template_from_str(&url.value).err();
-            error.map(
-                |_| "invalid template; put literal braces between `{% raw %}` and `{% endraw %}`",
-            )
-        } else {
-            Notify::check_url(&url.value).err()
-        };
-        found.extend(cause.map(|cause| Problem::bare(url.span, cause)));
+        found.extend(invalid_setting(url, Notify::check_url));
     }
     if let Some(url) = &heartbeat
         && has_environment
@@ -50,10 +42,27 @@ pub(crate) fn read(
     (notify.webhook.is_some() || notify.heartbeat.is_some()).then_some(notify)
 }
 
-/// Refuses a declared service with the name of the generated one.
-pub(crate) fn reserve_name(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
-    if let Some(draft) = drafts.get(WATCH_SERVICE) {
-        let message = format!("grid generates the service {WATCH_SERVICE}, which is declared too");
-        problems.push(Problem::new(draft.span, message, "rename that service"));
+/// Tests the syntax of a template. Any other text must pass `check`.
+pub(super) fn invalid_setting(
+    text: &At<String>,
+    check: fn(&str) -> Result<(), &'static str>,
+) -> Option<Problem> {
+    let cause = if is_template(&text.value) {
+        let engine = minijinja::Environment::new();
+        engine.template_from_str(&text.value).err()?;
+        "invalid template; put literal braces between `{% raw %}` and `{% endraw %}`"
+    } else {
+        check(&text.value).err()?
+    };
+    Some(Problem::bare(text.span, cause))
+}
+
+/// Refuses a declared service with the name of the watch or of the backup job.
+pub(crate) fn reserve_names(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
+    for name in [WATCH_SERVICE, BACKUP_SERVICE] {
+        if let Some(draft) = drafts.get(name) {
+            let message = format!("grid generates the service {name}, which is declared too");
+            problems.push(Problem::new(draft.span, message, "rename that service"));
+        }
     }
 }

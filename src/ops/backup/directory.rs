@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::SavedArchive;
 use super::storage::Storage;
+use super::uploads::Upload;
 use crate::data::{DataError, Result};
 use crate::kinds::DatabaseTraits;
 use crate::mesh::Loaded;
@@ -450,6 +451,12 @@ impl BackupDirectory {
         Ok(Scan { found, is_cut })
     }
 
+    /// The readable backups of this mesh below `parent`.
+    pub(super) fn all(storage: &Storage, parent: &Path, loaded: &Loaded) -> Result<Vec<Self>> {
+        let found = Self::scan(storage, parent, loaded)?.found.into_iter();
+        Ok(found.filter_map(|one| one.opened.ok()).collect())
+    }
+
     /// The backups beside this one that precede it. `None` if the server lists only some of them.
     pub fn earlier(&self, loaded: &Loaded) -> Result<Option<Earlier>> {
         let Some(parent) = self.path.parent() else {
@@ -520,7 +527,9 @@ pub(crate) fn exports_near(
     mesh: &MeshName,
     time: Timestamp,
 ) -> Vec<PathBuf> {
-    let parents = archive.ancestors().skip(1).take(2);
+    let upload = Upload::at(archive);
+    let place = upload.as_ref().and_then(Upload::place);
+    let parents = archive.ancestors().skip(1).take(2).chain(place);
     let listed = parents.filter_map(|parent| {
         let is_current = parent.as_os_str().is_empty();
         let parent = if is_current { Path::new(".") } else { parent };

@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use crate::compose::rules::data::is_data_server;
 use crate::compose::{Composer, secrets_read_by};
-use crate::data::archive::{Entry, secret_digest};
-use crate::mesh::tunnel::TUNNEL_SECRET;
-use crate::mesh::{Mesh, SecretSource, Service};
+use crate::data::archive::Entry;
+use crate::mesh::Service;
 use crate::ops::data::DataAccess;
+use crate::provision::secrets::{may_encrypt, secret_digest};
 use crate::store::State;
 use crate::types::{Digest, SecretName};
 
 /// The digests of the generated secrets that `service` reads, or a consumer of its `entry`.
-pub(super) fn digests(
+pub(in crate::ops) fn digests(
     access: &DataAccess<'_>,
     state: &State,
     service: &Service,
@@ -41,14 +41,6 @@ pub(super) fn digests(
         .filter(|name| may_encrypt(mesh, name))
         .filter_map(digest)
         .collect()
-}
-
-/// The password of a server's admin and the keys of the tunnels only give access.
-fn may_encrypt(mesh: &Mesh, name: &SecretName) -> bool {
-    let mut providers = mesh.services.values().flat_map(|one| &one.provides);
-    matches!(mesh.secrets.get(name), Some(SecretSource::Generated(_)))
-        && name.as_str() != TUNNEL_SECRET
-        && providers.all(|provides| provides.provider.kind().admin_secret() != Some(name))
 }
 
 fn read_by(access: &DataAccess<'_>, state: &State, service: &Service) -> BTreeSet<SecretName> {

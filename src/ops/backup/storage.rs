@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
+use walkdir::WalkDir;
 
-use crate::data::archive::{Archive, EntryVisitor};
+use crate::data::archive::{Archive, EntryVisitor, Header};
 use crate::data::{DataError, Result};
 use crate::store::{Export, Identity, MeshStore, Objects, Patience, StoreError, StoreSummary};
 use crate::types::atomic_file::{StagedFile, replace, sync_parent};
@@ -68,6 +70,55 @@ impl Storage {
         };
         let found = objects.children(directory, name)?;
         Ok(found.files.contains(name) || found.directories.iter().any(|one| one == name))
+    }
+
+    /// Whether `path` has backups below it, instead of being an archive. Any doubt is left to the opening of the archive.
+    pub fn is_directory(&self, path: &Path) -> bool {
+        let Self::Bucket(objects) = self else {
+            return path.is_dir();
+        };
+        let is_bucket = path.iter().count() <= 2;
+        let is_missing = |error: io::Error| error.kind() == io::ErrorKind::NotFound;
+        is_bucket
+            || (objects.open(path).is_err_and(is_missing)
+                && self.is_empty_prefix(path).is_ok_and(|is_empty| !is_empty))
+    }
+
+    /// The files that are `depth` levels below `directory`, each with its size and the Unix time of its last write.
+    pub(super) fn descendants(
+        &self,
+        directory: &Path,
+        depth: usize,
+    ) -> io::Result<Vec<(PathBuf, u64, i64)>> {
+        if let Self::Bucket(objects) = self {
+            let mut found = objects.descendants(directory)?;
+            found.retain(|(path, ..)| path.ancestors().nth(depth) == Some(directory));
+            return Ok(found);
+        }
+        if !directory.is_dir() {
+            return Ok(Vec::new());
+        }
+        let describe = |entry: std::result::Result<walkdir::DirEntry, walkdir::Error>| {
+            let path = entry?.into_path();
+            let found = path.metadata()?;
+            Ok((path, found.len(), found.mtime()))
+        };
+        let walk = WalkDir::new(directory).min_depth(depth).max_depth(depth);
+        walk.into_iter().map(describe).collect()
+    }
+
+    /// A failure to read is [`DataError::Io`]. Any other error concerns the content.
+    pub fn read_header(&self, path: &Path, identity: &Identity) -> Result<Header> {
+        let Self::Bucket(objects) = self else {
+            return Archive::read_header(File::open(path).map_err(DataError::Io)?, identity);
+        };
+        let object = objects.open(path).map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => DataError::DamagedArchive(error.to_string()),
+            _ => DataError::Io(error),
+        })?;
+        let mut reader = object.reader();
+        Archive::read_header(&mut reader, identity)
+            .map_err(|error| reader.failure().map_or(error, DataError::Io))
     }
 
     /// Whether `directory` is a prefix without objects. A bucket with versions may still list a deleted one.

@@ -49,7 +49,8 @@ fn search(mesh: &Mesh, value: &Value, path: &[&str], found: &mut BTreeSet<String
                 | "env" | "provides",
             ]
             | ["services", _, "files", "content" | "link"]
-            | ["notify", _],
+            | ["notify", _]
+            | ["backup", "key"],
         ) => return,
         (Value::Table(table), _) => {
             return table.iter().for_each(|(key, value)| {

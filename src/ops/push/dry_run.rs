@@ -1,6 +1,7 @@
 //! A push against a copy of the state in memory, without the lock.
 
 use std::cell::RefCell;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::refusal::{checkout_refusals, refuse_superseded, refuse_widened_account};
@@ -31,6 +32,8 @@ pub(crate) struct DryRun<'a> {
     options: PushOptions,
     deploy: DeployOptions,
     has_small_store: bool,
+    /// `None` before the first push.
+    store_path: Option<PathBuf>,
     store: DryRunStore<Box<MeshStore>>,
 }
 
@@ -103,6 +106,7 @@ impl<'a> DryRun<'a> {
             options: request.resolve_options(mesh, &state.fleet, frontend.sender(git))?,
             deploy,
             has_small_store: real.as_ref().is_some_and(MeshStore::has_small_quota),
+            store_path: real.as_ref().map(|store| store.path().to_owned()),
             store: DryRunStore::new(state.clone(), real.map(Box::new)),
             reading,
             sources,
@@ -113,6 +117,7 @@ impl<'a> DryRun<'a> {
     /// Records the steps of the push.
     pub fn plan(&mut self, observer: Observer<'_>) -> Result<(Plan, PushResult), PushError> {
         let plan = RefCell::default();
+        let test_key = |_: &str| assume_key_test(self.store_path.as_deref());
         let ports = Ports {
             store: &mut self.store,
             couriers: &mut DryRunDispatch,
@@ -123,6 +128,7 @@ impl<'a> DryRun<'a> {
         };
         let hooks = Hooks {
             plan: Some(&plan),
+            test_key: Some(&test_key),
             note: Some(observer.note),
             remark: Some(observer.remark),
             has_small_store: self.has_small_store,
@@ -168,7 +174,9 @@ impl<'a> DryRun<'a> {
                 gate: Gate::default(),
                 hear: &mut |event| (observer.event)(&event),
             };
+            let test_key = |_: &str| assume_key_test(self.store_path.as_deref());
             let hooks = Hooks {
+                test_key: Some(&test_key),
                 note: Some(observer.note),
                 remark: Some(observer.remark),
                 has_small_store: self.has_small_store,
@@ -189,4 +197,11 @@ impl<'a> DryRun<'a> {
             Ok(result)
         })
     }
+}
+
+/// The part of the test of a key of `[backup]` that needs no request.
+fn assume_key_test(store: Option<&Path>) -> Result<(), (String, &'static str)> {
+    store.map_or(Ok(()), |store| {
+        super::backup_key::require_shared(store).map(drop)
+    })
 }

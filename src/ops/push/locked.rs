@@ -111,6 +111,8 @@ pub(crate) fn run_push<F: Frontend>(
 
     let (mesh, mut log) = (&writing.loaded.mesh, PushLog::default());
     let has_small_store = writing.store.has_small_quota();
+    let store_path = writing.store.path().to_owned();
+    let test_key = |key: &str| super::backup_key::test(&store_path, key);
     let marked = |entry| Entry {
         keeps_versions: !request.records_checkout(),
         ..entry
@@ -146,6 +148,7 @@ pub(crate) fn run_push<F: Frontend>(
             ask: Some(&*question_prompt),
             progress: Some(observer.progress),
             shows_findings_inline,
+            test_key: Some(&test_key),
             rejected_hosts,
             has_small_store,
             ..Hooks::default()

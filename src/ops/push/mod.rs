@@ -1,5 +1,6 @@
 //! The push as an operation. A command gives a [`PushRequest`], and its [`Frontend`] for the operator's side.
 
+mod backup_key;
 mod dry_run;
 mod dry_run_store;
 mod fallback;

@@ -4,25 +4,27 @@
 //! the writes since the first.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::slice;
 
-use super::{Restore, RestoredArchive, open_archive};
+use jiff::Timestamp;
+
+use super::backups::{Backups, Chooser, Chosen};
+use super::timeline::History;
+use super::{Restore, RestoredArchive};
 use crate::compose::rules::data::missing;
 use crate::data::archive::Archive;
 use crate::data::problems::DataState;
 use crate::data::restore::{Replacement, Selection};
 use crate::data::{DataError, Result};
 use crate::mesh::{Loaded, Service};
-use crate::ops::backup::directory::{BackupDirectory, Earlier};
-use crate::ops::backup::retention::EmptiedPart;
-use crate::ops::backup::storage::Storage;
+use crate::ops::backup::directory::BackupDirectory;
 use crate::ops::data::{DataAccess, DataFailure};
-use crate::ops::text::quoted;
+use crate::ops::text::short_list;
 use crate::push::PushResult;
 use crate::state::data::CopyState;
 use crate::store::{Identity, Store};
-use crate::types::{Finding, ServiceName};
+use crate::types::ServiceName;
 
 #[derive(Debug, Default)]
 pub(crate) struct RecoveryReport {
@@ -56,50 +58,99 @@ impl RecoveryReport {
     }
 }
 
-/// The verified archives of a backup directory.
+/// The verified archives of a recovery.
 pub(crate) struct Recovery {
-    archives: BTreeMap<ServiceName, (PathBuf, Archive)>,
-    storage: Storage,
+    pub backups: Backups,
+    pub archives: BTreeMap<ServiceName, Chosen>,
+    /// The causes for the services whose scheduled backups are unusable. The other services are still restored.
+    pub failures: Vec<DataFailure>,
+    /// Whether the store may have to come from the manual backup.
+    imports_store: bool,
     identity: Identity,
-    /// One for each part that has become empty, and for each earlier backup that is skipped.
-    pub notes: Vec<Finding>,
     is_forced: bool,
 }
 
 impl Recovery {
-    pub fn open(
-        directory: &BackupDirectory,
-        earlier: &Earlier,
-        loaded: &Loaded,
-        identity: &Identity,
-        is_forced: bool,
-    ) -> Result<Self> {
-        let emptied = directory.emptied_parts(&earlier.backups, Clone::clone);
-        let mut archives = BTreeMap::new();
-        let mut notes: Vec<_> = earlier.warnings().collect();
-        for name in &directory.index.services {
-            let parts: Vec<_> = emptied
-                .iter()
-                .filter(|part| part.service == *name)
-                .collect();
-            let file = choose_archive(directory, earlier, name, &parts)?;
-            notes.extend(parts.iter().map(|part| describe_emptied(part, &file)));
-            let archive = open_archive(&directory.storage, &file, identity.clone())?;
-            require_own_archive(&archive, &file, loaded)?;
-            archives.insert(name.clone(), (file, archive));
+    pub fn open(backups: Backups, chooser: Chooser<'_>) -> Result<Self> {
+        let (identity, imports_store) = (chooser.identity, chooser.history.state.is_none());
+        let manual = backups.manual.as_ref();
+        let exported = match manual.filter(|_| imports_store && backups.has_uploads()) {
+            Some(choice) => {
+                let file = choice.directory.store();
+                let (export, _) =
+                    (backups.storage).open_export(&file, identity, Timestamp::now())?;
+                Some(export.profile(identity)?.state)
+            }
+            None => None,
+        };
+        let history = History {
+            state: chooser.history.state.or(exported.as_ref()),
+            ..chooser.history
+        };
+        let chooser = Chooser { history, ..chooser };
+        let (mut archives, mut failures) = (BTreeMap::new(), Vec::new());
+        for name in backups.services(chooser) {
+            match backups.choose(chooser, &name) {
+                Ok(chosen) => {
+                    require_own_archive(&chosen, chooser.loaded)?;
+                    archives.insert(name, chosen);
+                }
+                Err(cause) if backups.is_scheduled(chooser, &name) => failures.push((name, cause)),
+                Err(cause) => return Err(cause),
+            }
         }
+        if archives.is_empty() && !failures.is_empty() {
+            return Err(failures.swap_remove(0).1);
+        }
+        let failures = failures.iter().map(|(name, cause)| failure_of(name, cause));
         Ok(Self {
+            backups,
             archives,
-            storage: directory.storage.clone(),
+            failures: failures.collect(),
+            imports_store,
             identity: identity.clone(),
-            notes,
-            is_forced,
+            is_forced: chooser.is_forced,
         })
+    }
+
+    /// The manual backup whose store is imported, unless that store still exists.
+    pub(super) fn exporting_backup(&self) -> Option<&BackupDirectory> {
+        let manual = self.backups.manual.as_ref().filter(|_| self.imports_store);
+        manual.map(|choice| &choice.directory)
+    }
+
+    /// Whether no store knows the services that ran, so that they come from the checkout.
+    pub fn deploys_checkout(&self) -> bool {
+        let mut archives = self.archives.values();
+        self.exporting_backup().is_none() && archives.any(|chosen| chosen.is_unverified)
+    }
+
+    /// Whether the backups have `name`, even if they cannot be used.
+    pub(super) fn has(&self, name: &ServiceName) -> bool {
+        let mut failed = self.failures.iter().flat_map(|one| &one.service);
+        self.archives.contains_key(name) || failed.any(|other| other == name)
+    }
+
+    /// The manual backup that the operator has named, if it is incomplete.
+    pub fn incomplete_backup(&self) -> Option<&Path> {
+        let directory = &self.backups.manual.as_ref()?.directory;
+        (!directory.is_complete()).then_some(&directory.path)
+    }
+
+    /// The path with which a command reaches the same archives.
+    pub fn path(&self) -> &Path {
+        match &self.backups.manual {
+            Some(choice) if !self.backups.has_uploads() => &choice.directory.path,
+            _ => &self.backups.place,
+        }
     }
 
     /// Restores the data that a push has found missing. A failure does not stop the other services.
     pub fn restore(&self, access: &DataAccess<'_>, store: &mut dyn Store) -> RecoveryReport {
-        let mut report = RecoveryReport::default();
+        let mut report = RecoveryReport {
+            problems: self.failures.clone(),
+            ..RecoveryReport::default()
+        };
         // Each restore reports a store that cannot be read.
         let handovers = store
             .load()
@@ -112,11 +163,9 @@ impl Recovery {
                 Some(service) => self.restore_service(access, store, service, archive, &mut report),
                 None => Err(DataError::Refused("it is no longer declared".to_owned())),
             };
-            if let Err(cause) = result {
-                let problem = DataFailure::new(Some(name), cause);
-                let operation = format!("failed to restore {name}");
-                report.problems.push(problem.during(operation));
-            }
+            report
+                .problems
+                .extend(result.err().map(|cause| failure_of(name, &cause)));
         }
         report
     }
@@ -126,7 +175,7 @@ impl Recovery {
         access: &DataAccess<'_>,
         store: &mut dyn Store,
         service: &Service,
-        (file, archive): &(PathBuf, Archive),
+        Chosen { archive, files, .. }: &Chosen,
         report: &mut RecoveryReport,
     ) -> Result<()> {
         let state = store.load()?;
@@ -158,60 +207,31 @@ impl Recovery {
             restore.check_machines()?;
             report.problems.extend(restore.run(store, self.is_forced)?);
             report.archives.push(restore.summary());
-            let changed = restore.changed_secrets((&self.storage, file), &self.identity);
+            let file = files.keys().next().unwrap_or(&self.backups.place);
+            let changed =
+                restore.changed_secrets(access, (&self.backups.storage, file), &self.identity);
             report.changed_secrets.extend(changed);
         }
         Ok(())
     }
 }
 
-/// A service whose parts are all empty gets the last archive with content, if `emptied` names one.
-fn choose_archive(
-    directory: &BackupDirectory,
-    earlier: &Earlier,
-    name: &ServiceName,
-    emptied: &[&EmptiedPart],
-) -> Result<PathBuf> {
-    let newest = emptied.iter().max_by_key(|part| part.position);
-    let Some(newest) = newest.filter(|_| directory.has_only_empty_parts(name)) else {
-        return Ok(directory.archive(name));
-    };
-    let mut skipped = earlier.skipped.iter();
-    match skipped.find(|skipped| skipped.position > newest.position) {
-        Some(skipped) => Err(DataError::Refused(format!(
-            "failed to read {}, which may have the last data of {name}: {}; name the backup to restore",
-            skipped.path.display(),
-            skipped.cause
-        ))),
-        None => Ok(newest.archive.clone()),
-    }
+fn failure_of(name: &ServiceName, cause: &DataError) -> DataFailure {
+    DataFailure::new(Some(name), cause).during(format!("failed to restore {name}"))
 }
 
 /// Backups of earlier releases that started in the same second may have mixed their archives in a bucket.
-fn require_own_archive(archive: &Archive, file: &Path, loaded: &Loaded) -> Result<()> {
-    let header = &archive.header;
+fn require_own_archive(chosen: &Chosen, loaded: &Loaded) -> Result<()> {
+    let header = &chosen.archive.header;
     if header.is_from(&loaded.mesh.name, loaded.environment()) {
         return Ok(());
     }
     Err(DataError::Refused(format!(
         "cannot recover from {}: it has the data of {}; name another backup, or copy that data on purpose with `grid restore {} FILE`",
-        file.display(),
+        short_list(chosen.files.keys().map(|file| file.display())),
         header.origin(),
         header.service
     )))
-}
-
-fn describe_emptied(part: &EmptiedPart, chosen: &Path) -> Finding {
-    let name = &part.service;
-    if part.archive == chosen {
-        return Finding {
-            message: format!("{part}, so that backup is used for {name}"),
-            ..part.warning()
-        };
-    }
-    let (archive, only) = (quoted(&part.archive.to_string_lossy()), quoted(&part.name));
-    let remedy = format!("`grid restore {name} {archive} --only {only}` brings that content back");
-    part.warning().with_remedy(remedy)
 }
 
 /// The treatment of one database or path.

@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 
 use super::Restore;
-use crate::data::archive::secret_digest;
+use crate::data::archive::Entry;
 use crate::mesh::SecretSource;
 use crate::ops::backup::directory::exports_near;
+use crate::ops::backup::secrets::digests;
 use crate::ops::backup::storage::Storage;
-use crate::ops::data::DataFailure;
-use crate::provision::secrets::GeneratedSecrets;
+use crate::ops::data::{DataAccess, DataFailure};
+use crate::provision::secrets::{GeneratedSecrets, secret_digest};
 use crate::store::Identity;
 use crate::types::{Digest, Secret, SecretName};
 
@@ -19,10 +20,11 @@ impl Restore<'_> {
     /// A problem for each changed secret. `file` is the archive, near which the store exports are searched.
     pub fn changed_secrets(
         &self,
+        access: &DataAccess<'_>,
         (storage, file): (&Storage, &Path),
         identity: &Identity,
     ) -> Vec<DataFailure> {
-        let mut changed = self.recorded_secrets();
+        let mut changed = self.recorded_secrets(access);
         changed.retain(|name, digest| !self.has_secret(name, *digest));
         if changed.is_empty() {
             return Vec::new();
@@ -55,12 +57,19 @@ impl Restore<'_> {
     }
 
     /// Those of the restored entries. Another environment has secrets of its own.
-    fn recorded_secrets(&self) -> BTreeMap<&SecretName, Digest> {
+    fn recorded_secrets(&self, access: &DataAccess<'_>) -> BTreeMap<&SecretName, Digest> {
+        // A machine records all secrets, since it cannot know which of them the consumers read.
+        let of_machine = |entry: &Entry| {
+            let all = self.archive.header.host.as_ref().map(|host| &host.secrets);
+            let read = all.map(|_| digests(access, &self.state, self.control.service, entry));
+            let names = read.into_iter().flat_map(BTreeMap::into_keys);
+            names.filter_map(move |name| all?.get_key_value(&name))
+        };
         let replacements = self.plan.replacements.iter();
         let entries = replacements.filter_map(|one| self.archive.header.entries.get(one.index));
         entries
             .filter(|entry| self.is_own_archive && !entry.is_empty)
-            .flat_map(|entry| &entry.secrets)
+            .flat_map(|entry| of_machine(entry).chain(&entry.secrets))
             .map(|(name, digest)| (name, *digest))
             .collect()
     }

@@ -8,15 +8,14 @@ use std::time::Duration;
 use camino::Utf8Path;
 
 use super::RestoredArchive;
+use super::lost_store::expect_declared_data;
 use super::recovery::{Recovery, RecoveryReport};
 use crate::compose::rules::data::missing;
 use crate::delivery::Gate;
 use crate::mesh::{Loaded, Mesh, Recipient, Service};
 use crate::ops::backup::directory::BackupDirectory;
 use crate::ops::data::{DataAccess, DataFailure};
-use crate::ops::push::{
-    Declaration, Frontend, Purpose, PushRequest, Targets, no_preparation, run_push,
-};
+use crate::ops::push::{Declaration, Frontend, Purpose, PushRequest, Targets, run_push};
 use crate::ops::store::Writing;
 use crate::push::problems::ProblemKind;
 use crate::push::{DeployOptions, PushResult, Verdict};
@@ -58,27 +57,36 @@ pub(crate) struct Recovered {
 
 pub(crate) fn recover<F: RecoveryFrontend>(
     frontend: &mut F,
-    directory: &BackupDirectory,
     recovery: &Recovery,
     wait: Option<Duration>,
     allows_older: bool,
 ) -> Result<Recovered, F::Error> {
+    let deploys_checkout = recovery.deploys_checkout();
+    let prepare = |mesh: &Mesh, store: &mut dyn Store, _: &_| -> Result<(), F::Error> {
+        if deploys_checkout {
+            expect_declared_data(mesh, store)?;
+        }
+        Ok(())
+    };
     let push_all = |frontend: &mut F, purpose, accepted| {
         let mut request = PushRequest {
             purpose,
             wait,
             allows_older,
             deploy: DeployOptions {
-                recovers: true,
+                recovers: !deploys_checkout,
                 ..DeployOptions::default()
             },
             ..PushRequest::new(Targets::All, frontend.today())
         };
         request.deploy.data.accepted = accepted;
         let declaration = frontend.declaration()?;
-        run_push(frontend, declaration, &request, &no_preparation)
+        run_push(frontend, declaration, &request, &prepare)
     };
-    let is_imported = frontend.import_store(directory, wait.unwrap_or_default())?;
+    let is_imported = match recovery.exporting_backup() {
+        Some(backup) => frontend.import_store(backup, wait.unwrap_or_default())?,
+        None => false,
+    };
     let (mut writing, pushed) = push_all(frontend, Purpose::Installation, BTreeSet::new())?;
     let is_found = is_imported || pushed.has_found_empty_machine;
     let has_loss = track_loss(&mut writing.store, |was_found| was_found || is_found)?;
@@ -89,7 +97,7 @@ pub(crate) fn recover<F: RecoveryFrontend>(
             report: RecoveryReport::default(),
         });
     }
-    let lost_queues = lost_queues(&writing.loaded.mesh, &writing.store.load()?, directory);
+    let lost_queues = lost_queues(&writing.loaded.mesh, &writing.store.load()?, recovery);
     let mut report = restore_data(frontend, writing, recovery)?;
     for name in &lost_queues {
         let problem = format!(
@@ -97,8 +105,8 @@ pub(crate) fn recover<F: RecoveryFrontend>(
         );
         report.problems.push(DataFailure::new(Some(name), problem));
     }
-    if !directory.is_complete() {
-        let problem = format!("{} is an incomplete backup", directory.path.display());
+    if let Some(path) = recovery.incomplete_backup() {
+        let problem = format!("{} is an incomplete backup", path.display());
         report.problems.push(DataFailure::new(None, problem));
     }
     if !has_loss && report.has_only_kept_data() {
@@ -123,13 +131,13 @@ pub(crate) fn recover<F: RecoveryFrontend>(
 }
 
 /// The servers that have lost their keys, and that the backup lacks. The default of `data` must not stop a recovery.
-fn lost_queues(mesh: &Mesh, state: &State, directory: &BackupDirectory) -> BTreeSet<ServiceName> {
+fn lost_queues(mesh: &Mesh, state: &State, recovery: &Recovery) -> BTreeSet<ServiceName> {
     let world = state.world(mesh);
     let is_lost = |service: &&Service| {
         let awaited = missing(&world, &service.name, |_| true);
         let mut findings = awaited.iter().map(|(copy, place)| copy.finding_at(place));
         service.has_default_data
-            && !directory.index.services.contains(&service.name)
+            && !recovery.has(&service.name)
             && findings.any(|finding| finding != CopyState::Unknown)
     };
     let lost = mesh.services.values().filter(is_lost);

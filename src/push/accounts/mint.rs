@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::mesh::backup::BACKUP_SECRET;
 use crate::mesh::tunnel::TUNNEL_SECRET;
 use crate::mesh::web::{ACME_ACCOUNT, Tls};
 use crate::provision;
@@ -81,11 +82,17 @@ impl Minter<'_, '_> {
         {
             minted.extend(ACME_ACCOUNT.parse().ok().zip(acme_account_key()));
         }
-        if self.inputs.mesh.encryption.is_on()
-            && !self.state.provisions.secrets.contains_key(TUNNEL_SECRET)
-            && let Ok(name) = TUNNEL_SECRET.parse()
-        {
-            minted.insert(name, provision::secrets::mint_for_tunnels(self.random));
+        let roots = [
+            (TUNNEL_SECRET, self.inputs.mesh.encryption.is_on()),
+            (BACKUP_SECRET, self.inputs.mesh.backup.is_some()),
+        ];
+        for (name, is_needed) in roots {
+            if is_needed
+                && !self.state.provisions.secrets.contains_key(name)
+                && let Ok(name) = name.parse()
+            {
+                minted.insert(name, provision::secrets::mint_root(self.random));
+            }
         }
         if !minted.is_empty() {
             super::adopted_secrets::mark_provisional(self.inputs.mesh, &minted, self.state);

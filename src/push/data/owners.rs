@@ -1,8 +1,9 @@
 //! Names the owner of each database that a provider did not create, so that none is shared unnoticed.
 
 use crate::compose::World;
+use crate::compose::rules::data::writes;
 use crate::data::Observations;
-use crate::data::tracking::{databases, writes};
+use crate::data::tracking::databases;
 use crate::kinds::{DatabaseTraits, Owner};
 use crate::state::manifest::Grant;
 use crate::types::{Finding, FindingKind, ServiceName};

@@ -9,6 +9,7 @@ use super::selection::{health_test, visits};
 use super::steps::{FinalTest, VisitWebServices, Watch};
 use crate::compose::rules::rollouts::updated;
 use crate::delivery::traffic::health::HealthTest;
+use crate::mesh::backup::BACKUP_SERVICE;
 use crate::mesh::notify::WATCH_SERVICE;
 use crate::push::Named;
 use crate::push::batch::Send;
@@ -135,7 +136,7 @@ impl Planner<'_> {
         let backend = mesh.route(name).map(|route| &route.service);
         let mut partners = balancer.into_iter().chain(backend);
         progress.changed.contains(name)
-            || (self.sends_notifications(name)
+            || (self.tests_settings(name)
                 && progress.contacted.contains(node)
                 && !self.inputs.deploy.works_from_record())
             || (mesh.application(name).image.is_some() && self.options.names(node) && scope.concerns(name))
@@ -146,9 +147,10 @@ impl Planner<'_> {
                 .any(|other| progress.changed.contains(other) || progress.contacted.contains(node))
     }
 
-    /// Only a health test tries the URLs of the watch, so that their failure rolls nothing back.
-    fn sends_notifications(&self, name: &ServiceName) -> bool {
-        name.as_str() == WATCH_SERVICE && self.mesh.notify.is_some()
+    /// Only a health test tries the URLs of the watch and the key of the backup job, so that their failure rolls nothing back.
+    fn tests_settings(&self, name: &ServiceName) -> bool {
+        name.as_str() == BACKUP_SERVICE
+            || (name.as_str() == WATCH_SERVICE && self.mesh.notify.is_some())
     }
 
     /// Whether the last test of the service on `node` failed or did not take place.
@@ -264,7 +266,7 @@ impl Planner<'_> {
                     || test.containers.contains(&(node.clone(), name.clone()))
                     || self.is_in_doubt(node, name)
                     || self.has_overlapped(name)
-                    || self.sends_notifications(name)
+                    || self.tests_settings(name)
                     || !progress
                         .health
                         .checked

@@ -10,7 +10,7 @@ use super::{Attempts, Cause, Isolation};
 use crate::compose::World;
 use crate::compose::replacements::domains::backend_of;
 use crate::compose::schedule::Restriction;
-use crate::mesh::notify::WATCH_SERVICE;
+use crate::mesh::is_unattended_service;
 use crate::push::planner::Planner;
 use crate::push::run::Run;
 use crate::push::versions::Catalog;
@@ -229,10 +229,11 @@ impl FailedMachine<'_, '_> {
         let cause = restricted
             .map(|(_, cause)| cause)
             .or(has_failed.then_some(&Cause::Failed));
-        // A route that has changed by itself, as for a new domain, gets a line. The watch gets one only for a failure.
+        // A route that has changed by itself, as for a new domain, gets a line. The watch and the backup job get
+        // one only for a failure.
         let is_implied =
             (cause.is_some() || !attempts.has_any_arrived) && self.planner.is_implied(name, cause);
-        if is_implied || (cause.is_none() && name.as_str() == WATCH_SERVICE) {
+        if is_implied || (cause.is_none() && is_unattended_service(name)) {
             return None;
         }
         let cause = cause

@@ -5,8 +5,7 @@ use crate::compose::is_uncertain;
 use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::schedule::{Restriction, Schedule};
 use crate::mesh::firewall::FIREWALL_SERVICE;
-use crate::mesh::is_generated_service;
-use crate::mesh::notify::WATCH_SERVICE;
+use crate::mesh::{is_generated_service, is_unattended_service};
 use crate::push::diff::Difference;
 use crate::push::planner::Planner;
 use crate::push::survey::Reason;
@@ -30,7 +29,9 @@ impl Planner<'_> {
             .sent
             .as_ref()
             .is_some_and(|sent| !sent.is_foreign && !sent.is_hearsay)
-            && ([FIREWALL_SERVICE, WATCH_SERVICE].contains(&service.as_str()) || is_declarable)
+            && (service.as_str() == FIREWALL_SERVICE
+                || is_unattended_service(service)
+                || is_declarable)
             && self.state.schedule().restriction(service, node) != Some(&Restriction::Frozen)
             && !self.options.takes_over(node)
             && !self.state.schedule().moves_data

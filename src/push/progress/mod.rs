@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::round::RoundState;
 use super::accounts::AccountProgress;
+use super::backup_key::BackupProgress;
 use super::cached_state::ScheduleInput;
 use super::data::DataProgress;
 use super::failures::Problem;
@@ -44,6 +45,7 @@ pub(super) struct Progress {
     pub round: RoundState,
 
     pub accounts: AccountProgress,
+    pub backup: BackupProgress,
     pub data: DataProgress,
     pub fence: FenceProgress,
     pub firewall: FirewallProgress,

@@ -1,12 +1,14 @@
 //! The objects of one bucket as files and directories, for backups. A path is the URL of an object or a prefix.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fmt, io};
 
 use super::bucket::Bucket;
 use super::download::StoredObject;
+use super::error::Failure;
+use super::listing::Listed;
 use super::settings::Settings;
 use super::upload::{Patience, Upload};
 use crate::store::journal::clean;
@@ -45,6 +47,32 @@ impl Objects {
         Ok(Self(Bucket::new(root.into(), String::new(), settings)))
     }
 
+    /// Whether the access key `ID:SECRET` may write below `url`. It starts an upload, and aborts it.
+    pub fn can_write(url: &S3Url, access_key: &str) -> io::Result<bool> {
+        let (id, secret) = access_key.split_once(':').unwrap_or_default();
+        let lookup = |name: &str| match name {
+            "AWS_ACCESS_KEY_ID" => Some(id.to_owned()),
+            "AWS_SECRET_ACCESS_KEY" => Some(secret.to_owned()),
+            "AWS_SESSION_TOKEN" => None,
+            _ => variables::lookup(name),
+        };
+        let settings = Settings::read(&url.bucket, &lookup).map_err(io::Error::other)?;
+        let bucket = Bucket::new(url.to_string().into(), url.prefix.clone(), settings);
+        let patience = Patience {
+            is_interrupted: &|| false,
+            is_urgent: false,
+        };
+        match Upload::start(bucket, "key-test", patience) {
+            Ok(_) => Ok(true),
+            // Some servers call a key of another form a bad request.
+            Err(Failure::Response {
+                status: 400 | 401 | 403,
+                ..
+            }) => Ok(false),
+            Err(failure) => Err(failure.into()),
+        }
+    }
+
     fn key(&self, path: &Path) -> io::Result<String> {
         let key = path.strip_prefix(&self.0.path).map_err(io::Error::other)?;
         Ok(key.to_string_lossy().into_owned())
@@ -66,6 +94,19 @@ impl Objects {
             directories: listing.directories.iter().map(name).collect(),
             is_cut: listing.is_cut,
         })
+    }
+
+    /// All objects below `directory`, each with its size and the Unix time of its upload.
+    pub fn descendants(&self, directory: &Path) -> io::Result<Vec<(PathBuf, u64, i64)>> {
+        let listing = self.0.listing(&self.prefix(directory)?, None)?;
+        if listing.is_cut {
+            return Err(io::Error::other(
+                "the server lists only some of its objects",
+            ));
+        }
+        let objects = listing.objects.into_values();
+        let object = |one: Listed| (directory.join(one.name), one.bytes, one.modified);
+        Ok(objects.map(object).collect())
     }
 
     /// The bucket that the requests for `path` reach, if that is not the one in the URL. An endpoint can select it.

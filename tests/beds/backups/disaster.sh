@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: the timer and the two commands of docs/tasks/backups.md bring back a destroyed mesh (without a variant: PostgreSQL)
+# bed: a manual backup brings back a destroyed mesh and its store (without a variant: PostgreSQL)
 # needs: root ip nsenter cgroup2 curl bare
 # tier: all
 # all: mariadb
@@ -7,7 +7,6 @@
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/bare.sh
 . "$BEDS/support/bare.sh"
-manual=$BEDS/../../docs/tasks/backups.md
 export MAIL_PASSWORD="two words"
 if [ "${BED_VARIANT-}" = mariadb ]; then
   kind=mysql server=mariadb-server client=mariadb-client
@@ -22,33 +21,6 @@ exec psql -qAtc "$1" "$(cat bindings/db/uri)"
 END
 fi >"$MESH/sql"
 
-# Prints the manual's code block that contains $2.
-block() { awk -v RS='```' -v start="^$1\n" -v text="$2" 'sub(start, "") && index($0, text)' "$manual"; } # KIND TEXT
-follow() { # TEXT
-  local words
-  read -ra words < <(block sh "$1")
-  grid 0 "${words[@]:1}"
-}
-# Makes the machine vault a controller with the manual's units.
-install_timer() {
-  local unit home=/home/deploy
-  at vault useradd -m deploy
-  at vault install -D /dev/stdin $home/.cargo/bin/grid <"$GRID"
-  at vault install -m 600 /dev/stdin $home/grid.env <<<"MAIL_PASSWORD='$MAIL_PASSWORD'"
-  at vault install -D -m 600 /dev/stdin $home/.config/grid/identity.txt <"$XDG_CONFIG_HOME/grid/identity.txt"
-  at vault mkdir $home/mesh
-  tar -cC "$MESH" . | at vault tar -xC $home/mesh
-  tar -cC "$HOME" .ssh | at vault tar -xC $home
-  at vault chown -R deploy: $home
-  for unit in /etc/systemd/system/grid-backup.{service,timer}; do
-    block ini "$unit" | at vault tee "$unit" >/dev/null
-  done
-  # The timer catches up with the run that it has missed since.
-  at vault mkdir -p /var/lib/systemd/timers
-  at vault touch -d '2 days ago' /var/lib/systemd/timers/stamp-grid-backup.timer
-  at vault systemctl enable --quiet --now grid-backup.timer
-}
-has_finished() { at vault journalctl --unit grid-backup >"$OUT" && grep -qE 'Finished|Failed' "$OUT"; }
 replace() { # MACHINE...: by bare ones, at the same addresses unless others are free
   local name
   for name; do
@@ -106,24 +78,15 @@ grid 0 init "$B/fresh"
 declare_mesh
 grid 0 push --all
 page order >/dev/null
-follow 'grid backup --all'
+grid 0 backup --all backups --verify
 says 'backed up and verified shop on atlas'
 expect "2 orders 2" page order
 
-machines vault
-install_timer
-within 300 has_finished
-says Finished
-# The guide's scheduled probe uses the same files, in the environment of cron.
-probe=$(manual=$REPOSITORY/docs/guide/server.md block text MAILTO | cut -s -d ' ' -f 6-)
-at vault ln -s mesh /home/deploy/shop
-at vault runuser -u deploy -- env -i HOME=/home/deploy PATH=/usr/bin:/bin sh -c "$probe; echo \"\$report\"" >"$OUT"
-matches 'web +current'
+grid 0 backup --all backups --verify --keep 14
 at web systemctl stop ssh
-! at vault systemctl start grid-backup 2>/dev/null || fail "an incomplete backup did not fail the unit"
-at vault tar -cC /home/deploy backups | tar -x
+grid 4 backup --all backups
 expect "db.age index.json store.grid" sh -c 'cd backups/*.incomplete && echo *'
-seen "the timer saved the mesh, and an unreachable machine left a backup of the rest"
+seen "an unreachable machine left a backup of the rest"
 
 rm -rf "$MESH/.grid"
 replace web atlas
@@ -133,10 +96,10 @@ GRID_STOP_AT='copying media' GRID_STOP_FILE=$B/stopped \
 within 600 test -e "$B/stopped"
 kill -KILL $!
 wait $! 2>/dev/null || :
-follow 'grid restore --all'
+grid 0 restore --all backups --yes
 silent 'next: delete'
 expect "3 orders 3" page order
-follow 'grid restore --all'
+grid 0 restore --all backups --yes
 expect "3 orders 3" page
 grid 0 status --probe --exit-code
 seen "rows, uploads and the generated secret came back on new machines, with a killed and a repeated recovery"

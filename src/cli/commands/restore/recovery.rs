@@ -1,11 +1,11 @@
 //! `grid restore --all`: confirms a recovery, and prints its result.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use camino::Utf8Path;
 
-use super::{Arguments, print_restored};
+use super::{Arguments, print_restored, source};
 use crate::cli::backup_path;
 use crate::cli::commands::data::{access, confirm, failure, failure_with, report_problems};
 use crate::cli::commands::push;
@@ -18,12 +18,14 @@ use crate::cli::view::backup::{Problems, RestoreView};
 use crate::data::DataError;
 use crate::delivery::Gate;
 use crate::mesh::{Loaded, Recipient};
-use crate::ops::backup::directory::{BackupDirectory, Choice};
+use crate::ops::backup::directory::BackupDirectory;
 use crate::ops::data::{DataAccess, DataFailure};
 use crate::ops::push::Declaration;
 use crate::ops::restore::RestoredArchive;
+use crate::ops::restore::backups::{Backups, Chooser};
 use crate::ops::restore::recovery::Recovery;
 use crate::ops::restore::sequence::{Recovered, RecoveryFrontend, recover};
+use crate::ops::restore::timeline::History;
 use crate::ops::store::Basis;
 use crate::ops::store::import::Import;
 use crate::ops::store::ownership;
@@ -41,27 +43,43 @@ pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> 
     let (_, loaded) = context.load()?;
     let (storage, path) = backup_path::directory(&context.ui, path)?;
     context.share_sessions();
-    let Choice {
-        directory,
-        passed_over,
-        earlier,
-    } = BackupDirectory::choose(&storage, &path, &loaded).map_err(refusal)?;
+    let backups = Backups::find(&storage, &path, &loaded, None).map_err(refusal)?;
     let identity = context.identity()?;
-    let recovery = Recovery::open(&directory, &earlier, &loaded, &identity, arguments.force)
-        .map_err(failure)?;
-    let skipped = passed_over.iter().map(|path| {
-        let path = path.display();
-        FindingKind::Backup.note(format!(
-            "{path} is newer, but incomplete, so it is not used"
-        ))
-    });
-    for note in skipped.chain(recovery.notes.iter().cloned()) {
-        context.ui.report(note);
+    // A manual backup needs no store, and may have to replace a damaged one.
+    let reading = backups.has_uploads().then(|| context.reading());
+    let reading = reading.transpose()?.filter(|reading| reading.has_store);
+    let journal = reading
+        .as_ref()
+        .map(|one| source::read_journal(context, one, &backups));
+    let chooser = Chooser {
+        loaded: reading.as_ref().map_or(&loaded, |reading| &reading.loaded),
+        identity: &identity,
+        history: History {
+            state: reading.as_ref().map(|reading| &reading.state),
+            journal: &journal.transpose()?.unwrap_or_default(),
+        },
+        is_forced: arguments.force,
+        machine: None,
+    };
+    let recovery = Recovery::open(backups, chooser).map_err(failure)?;
+    for note in &recovery.backups.notes {
+        context.ui.report(note.clone());
+    }
+    for (name, chosen) in &recovery.archives {
+        source::print_choice(context, name, chosen);
+    }
+    for failure in &recovery.failures {
+        context.ui.chat(&Line::note(&failure.message));
+    }
+    let mut work = "pushes to every machine";
+    if recovery.deploys_checkout() {
+        context.work_from_whole_checkout();
+        work = "trusts archives that no store can verify, deploys this checkout to every machine";
     }
     let statement = format!(
-        "this pushes to every machine of {}, and restores the missing data from {}",
+        "this {work} of {}, and restores the missing data from {}",
         loaded.mesh.name,
-        directory.path.display()
+        recovery.path().display()
     );
     confirm(context, &statement, "Continue?")?;
 
@@ -69,14 +87,8 @@ pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> 
     let ignore: &mut dyn FnMut(&Event) = &mut |_| {};
     let listener = context.ui.json.then_some(ignore);
     let terminal = &mut Terminal { context, listener };
-    let recovered = recover(
-        terminal,
-        &directory,
-        &recovery,
-        arguments.wait,
-        arguments.older,
-    )?;
-    conclude(context, recovered, &directory, passed_over)
+    let recovered = recover(terminal, &recovery, arguments.wait, arguments.older)?;
+    conclude(context, recovered, &recovery)
 }
 
 fn refusal(error: DataError) -> CommandError {
@@ -166,8 +178,7 @@ fn import_store(
 fn conclude(
     context: &mut Context,
     recovered: Recovered,
-    directory: &BackupDirectory,
-    passed_over: Vec<PathBuf>,
+    recovery: &Recovery,
 ) -> crate::cli::Result {
     let Recovered {
         mut writing,
@@ -178,10 +189,15 @@ fn conclude(
     let push_exit = Exit::of_push(pushed);
     if !context.ui.json || push_exit != Exit::Done {
         let mut causes = push::causes(pushed);
-        if directory.is_complete() && report.is_cut_short(pushed) {
-            let path = quoted(&directory.path.to_string_lossy());
+        if recovery.incomplete_backup().is_none() && report.is_cut_short(pushed) {
+            let path = quoted(&recovery.path().to_string_lossy());
+            let force = if recovery.deploys_checkout() {
+                " --force"
+            } else {
+                ""
+            };
             causes.data_hints = [format!(
-                "run `grid restore --all {path}` again to finish the recovery"
+                "run `grid restore --all {path}{force}` again to finish the recovery"
             )]
             .into();
         }
@@ -195,7 +211,12 @@ fn conclude(
         )?;
     }
     for name in &report.kept {
-        let file = quoted(&directory.archive(name).to_string_lossy());
+        let manual = recovery.backups.manual.as_ref();
+        let file = match manual.filter(|_| !recovery.backups.has_uploads()) {
+            Some(choice) => choice.directory.archive(name),
+            None => recovery.path().to_owned(),
+        };
+        let file = quoted(&file.to_string_lossy());
         context.ui.report(FindingKind::Backup.note(format!(
             "{name} keeps the live data that it has; `grid restore {name} {file}` replaces it"
         )));
@@ -216,11 +237,13 @@ fn conclude(
         let view = RestoreView {
             copies: Vec::new(),
             findings: [context.ui.findings(), pushed.services.findings.clone()].concat(),
-            directory: Some(directory.path.clone()),
+            directory: Some(recovery.path().to_owned()),
             archives: report.archives,
             kept: report.kept,
             needs_push: false,
-            passed_over,
+            passed_over: (recovery.backups.manual.iter())
+                .flat_map(|choice| choice.passed_over.clone())
+                .collect(),
             problems: Problems(report.problems),
         };
         context.ui.json(&view, false)?;

@@ -166,7 +166,12 @@ fn print_table(
         _ => (overview::lines(context, reading, report), width),
     };
     context.ui.results_within(&lines, width)?;
-    backups::print(context, &report.last_backups, &report.replaced)
+    backups::print(
+        context,
+        &reading.loaded.mesh,
+        &report.last_backups,
+        &report.replaced,
+    )
 }
 
 /// Resolves names and tags. Machines that are in the store but no longer declared can be named too.

@@ -35,7 +35,8 @@ pub(crate) use signals::{
 
 /// The top-level keys.
 pub(crate) const TOP: &[&str] = &[
-    "defaults", "mesh", "nodes", "notify", "secrets", "services", "signals", "tags", "vars",
+    "backup", "defaults", "mesh", "nodes", "notify", "secrets", "services", "signals", "tags",
+    "vars",
 ];
 /// The keys of `provides` that all kinds share.
 pub(crate) const PROVIDES: &[&str] = &["as", "host", "kind", "port", "public", "via"];
@@ -69,6 +70,8 @@ pub(crate) struct Declaration {
     signals: Option<Signals>,
     /// The URLs to which the machines report their faults, and the controller its pushes.
     notify: Option<Notify>,
+    /// The bucket to which each machine uploads its data on a schedule.
+    backup: Option<Backup>,
     /// Settings for the machines that have a tag.
     tags: Option<BTreeMap<Tag, TagSettings>>,
     /// Variables for all machines, available to templates as `vars.NAME`.
@@ -116,6 +119,22 @@ pub(crate) struct Notify {
     /// Each machine requests this URL every five minutes, unless it has a fault that nobody was told of. It must differ
     /// between machines.
     pub heartbeat: Option<At<String>>,
+}
+
+/// Scheduled backups, which need a shared `store`.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Backup {
+    /// The bucket and the path, like "s3://my-bucket/backups".
+    pub to: At<String>,
+    /// A template for the access key, as "ID:SECRET". It must be able to write below `to`, and not to the store.
+    pub key: At<String>,
+    /// A calendar event, as in systemd.time(7). Default: "03:00 UTC".
+    pub schedule: Option<At<String>>,
+    /// The URL at which the machines reach the server, like "https://s3.example.net". Default: AWS.
+    pub endpoint: Option<At<String>>,
+    /// The bucket's region. Default: the one that the server names, or else "us-east-1".
+    pub region: Option<At<String>>,
 }
 
 /// The settings of the tunnels between machines.

@@ -1,0 +1,45 @@
+//! A recovery from the machines' uploads alone, which have no copy of the store.
+
+use crate::compose::rules::data::{has_data, is_data_server, place_on};
+use crate::mesh::{Mesh, Service};
+use crate::state::data::{LiveCopy, ServiceData};
+use crate::state::deployment::DeploymentUpdate;
+use crate::store::{Change, Store, StoreError};
+
+/// Records a live copy of all declared data that has none, so that its services wait for it instead of starting empty.
+pub(super) fn expect_declared_data(mesh: &Mesh, store: &mut dyn Store) -> Result<(), StoreError> {
+    let mut records = store.load()?.deployments.data;
+    for service in mesh.services.values().filter(|service| has_data(service)) {
+        let expected = || ServiceData {
+            copies: declared_copies(mesh, service),
+            ..ServiceData::default()
+        };
+        let name = service.name.clone();
+        records.services.entry(name).or_insert_with(expected);
+    }
+    store.commit(&[Change::Deployments(DeploymentUpdate {
+        data: Some(Box::new(records)),
+        ..DeploymentUpdate::default()
+    })])
+}
+
+fn declared_copies(mesh: &Mesh, service: &Service) -> Vec<LiveCopy> {
+    let mut places = (service.nodes.iter()).filter_map(|node| place_on(mesh, service, node));
+    if !is_data_server(service) {
+        return places.map(|place| LiveCopy::new(None, place)).collect();
+    }
+    let consumers = mesh.services.values().filter(|one| !one.nodes.is_empty());
+    let mut databases: Vec<_> = consumers
+        .filter_map(|one| {
+            one.consumes
+                .get(&service.name)?
+                .wants
+                .database_of(&one.name)
+        })
+        .collect();
+    databases.sort_unstable();
+    databases.dedup();
+    let place = places.next();
+    let copy = |database| Some(LiveCopy::new(Some(database), place.clone()?));
+    databases.into_iter().filter_map(copy).collect()
+}

@@ -1,0 +1,134 @@
+use serde_json::json;
+
+use super::*;
+use crate::state::data::{FormerCopy, LiveCopy, Place};
+use crate::types::{Digest, Era, StoreId};
+
+const STORE: StoreId = StoreId([7; 8]);
+
+fn day(number: i64) -> Timestamp {
+    Timestamp::from_second(number * 86_400).unwrap()
+}
+
+/// An upload of atlas, with the paths that are `filled` and those that are `empty`.
+fn version(time: i64, push: u64, boot: &str, (filled, empty): (&[&str], &[&str])) -> Version {
+    let entry = |name: &&str| {
+        json!({ "name": name, "node": "atlas", "consumers": [], "has_writers": false, "description": "files",
+            "is_empty": empty.contains(name) })
+    };
+    let header = json!({
+        "format": 1, "mesh": "shop", "service": "app", "kind": "files", "time": day(time),
+        "entries": filled.iter().chain(empty).map(entry).collect::<Vec<_>>(),
+        "host": { "token": format!("{STORE}-1-{push}-{STORE}"), "boot": boot, "secrets": {} },
+    });
+    Version {
+        path: time.to_string().into(),
+        time: day(time),
+        service: "app".parse().unwrap(),
+        node: "atlas".parse().ok(),
+        header: serde_json::from_value(header).unwrap(),
+    }
+}
+
+fn upload(time: i64, push: u64, boot: &str) -> Version {
+    version(time, push, boot, (&["media/"], &[]))
+}
+
+fn record(time: i64, push: Option<u64>, node: &str, how: &str) -> JournalRecord {
+    let entry = json!({
+        "started": day(time), "ended": day(time), "who": "", "command": "", "version": "", "outcome": { "exit": 0 },
+        "push": push, "machines": { node: { "how": how } },
+    });
+    let record = json!({ "format": 1, "number": 1, "previous": Digest::of(b""), "entry": entry });
+    serde_json::from_value(record).unwrap()
+}
+
+fn is_left_behind(state: &State, journal: &[JournalRecord], version: &Version) -> bool {
+    let state = Some(state);
+    History { state, journal }.is_left_behind(&version.service, version)
+}
+
+#[test]
+fn an_upload_is_left_behind_once_its_name_has_got_a_later_push() {
+    let state = State::new(STORE, Era(1));
+    let journal = [
+        record(1, Some(3), "atlas", "applied"),
+        record(3, Some(4), "other", "applied"),
+        record(3, Some(5), "atlas", "not-reached"),
+        record(5, Some(6), "atlas", "applied"),
+        record(7, None, "atlas", "forgotten"),
+        record(9, Some(7), "atlas", "applied"),
+    ];
+    let verdicts = [(4, 3), (6, 3), (6, 6), (8, 6), (10, 6), (10, 7)]
+        .map(|(time, push)| is_left_behind(&state, &journal, &upload(time, push, "a")));
+    assert_eq!(verdicts, [false, true, false, true, true, false]);
+}
+
+#[test]
+fn an_upload_is_left_behind_once_its_data_has_gone_to_another_machine() {
+    let place = |node: &str| -> Place {
+        serde_json::from_value(json!({ "node": node, "address": node, "root": "/r" })).unwrap()
+    };
+    let moved = (Some("19700106-000000-0001".to_owned()), None);
+    for (shut_by, restored_backup) in [moved, (None, Some(day(5)))] {
+        let mut state = State::new(STORE, Era(1));
+        let data = ServiceData {
+            copies: vec![LiveCopy::new(None, place("borealis"))],
+            former: vec![FormerCopy {
+                database: None,
+                place: place("atlas"),
+                shut_by,
+            }],
+            restored_backup,
+            ..ServiceData::default()
+        };
+        (state.deployments.data.services).insert("app".parse().unwrap(), data);
+        let verdicts = [5, 6].map(|time| is_left_behind(&state, &[], &upload(time, 99, "a")));
+        assert_eq!(verdicts, [false, true]);
+    }
+}
+
+#[test]
+fn without_a_store_an_earlier_upload_shows_the_replaced_host() {
+    let mut versions = vec![
+        upload(4, 3, "old"),
+        upload(3, 6, "new"),
+        upload(2, 3, "old"),
+    ];
+    let removed = remove_outdated(&mut versions);
+    let times = |all: &[Version]| all.iter().map(|one| one.time).collect::<Vec<_>>();
+    assert_eq!(
+        (times(&removed), times(&versions)),
+        (vec![day(4)], vec![day(3), day(2)])
+    );
+}
+
+#[test]
+fn only_boots_that_take_turns_show_a_clone() {
+    let has_clone = |boots: &[(u64, &str)]| {
+        let versions: Vec<_> = boots
+            .iter()
+            .map(|(push, boot)| upload(1, *push, boot))
+            .collect();
+        find_clone(&versions).is_some()
+    };
+    assert!(has_clone(&[(3, "a"), (3, "b"), (3, "a")]));
+    assert!(has_clone(&[(3, "c"), (3, "a"), (3, "b"), (3, "a")]));
+    assert!(!has_clone(&[(3, "c"), (3, "b"), (3, "b"), (3, "a")]));
+    assert!(!has_clone(&[(4, "a"), (3, "b"), (3, "a")]));
+}
+
+#[test]
+fn each_emptied_entry_comes_from_its_last_version_with_content() {
+    let versions = [
+        version(3, 1, "a", (&["db"], &["media/", "unused/"])),
+        version(2, 1, "a", (&["db"], &["media/"])),
+        version(1, 1, "a", (&["db", "gone/", "media/"], &[])),
+    ];
+    let picks = pick(&versions, |_| true);
+    let picks = picks
+        .iter()
+        .map(|one| (one.version.time, one.index, one.is_final));
+    let expected = [(day(3), 0, true), (day(1), 2, true), (day(3), 2, false)];
+    assert_eq!(picks.collect::<Vec<_>>(), expected);
+}
