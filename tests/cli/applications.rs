@@ -5,6 +5,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 use std::sync::mpsc;
 
+use crate::support::delivery::sshd::runs;
 use crate::support::{Bench, one_service, three_machines};
 
 const DIRECTORY: &str = "m/current/services/app";
@@ -177,6 +178,39 @@ fn setup_runs_again_only_when_it_or_its_script_changes() {
     bench.file("setup.sh", &script("second"));
     bench.grid(&["push", "m"]).exits(0);
     assert_eq!(bench.read("log"), "first\nsecond\n");
+}
+
+#[test]
+fn two_meshes_create_one_user_and_its_home_at_once() {
+    require!("root", "flock", "groupadd");
+    own_users!();
+    for (user, program) in [("nobody", "/bin/chown"), ("shared", "/usr/sbin/groupadd")] {
+        let [mut first, mut second] = [(); 2].map(|()| one_service(&format!("user = '{user}'")));
+        let [paused, go] = ["paused", "go"].map(|name| first.path(name));
+        // The first mesh pauses until the second one waits for it, or has ended.
+        first.add_program(
+            program.rsplit('/').next().unwrap(),
+            &format!(
+                "touch {paused:?}; timeout 60 sh -c 'until [ -e {go:?} ]; do sleep 0.05; done'; exec {program} \"$@\""
+            ),
+        );
+        second.add_program(
+            "flock",
+            &format!("[ \"$*\" != 9 ] || touch {go:?}; exec /usr/bin/flock \"$@\""),
+        );
+        std::thread::scope(|scope| {
+            let push = scope.spawn(|| first.grid(&["push", "m"]).exits(0));
+            while !paused.exists() {
+                assert!(!push.is_finished(), "{program} did not run");
+                std::thread::sleep(std::time::Duration::from_millis(20));
+            }
+            let later = second.grid(&["push", "m"]);
+            first.file("go", "");
+            later.exits(0);
+        });
+        let home = runs("stat", &["-c", "%U %a", &format!("/home/{user}")]);
+        assert_eq!(home, format!("{user} 750\n"));
+    }
 }
 
 #[test]

@@ -133,8 +133,16 @@ meets_requirements() {
 has_same_setup() {
 	local earlier later
 	[ "$first_line" != "$hash" ] && [ -f "$1" ] && [ "$first_line" = "$(sha256sum <"$1")" ] &&
-		earlier=$(cat "$1") && later=$(cat "$script") &&
-		[ "${earlier#*"${nl}install_packages "}" = "${later#*"${nl}install_packages "}" ]
+		earlier=$(print_declared_setup "$1") && later=$(print_declared_setup "$script") && [ "$earlier" = "$later" ]
+}
+# Prints script $1 without the functions for packages and users. A declared command starts by printing its title.
+print_declared_setup() {
+	local text start
+	text=$(cat "$1") || return
+	text=${text#*"${nl}install_packages "}
+	start=${text%%"${nl}create_user() {"*}
+	case $start in "$text" | *"${nl}printf '+ "*) ;; *) text=$start$nl${text#*"${nl}create_user "} ;; esac
+	printf '%s\n' "$text"
 }
 # Runs `setup` unless the same script has succeeded on this machine, and its results exist.
 set_up_service() {

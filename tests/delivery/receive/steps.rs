@@ -16,6 +16,7 @@ crate::under_every_shell!(
     controller_acts_between_preparation_and_activation,
     accounts_close_although_another_service_fails_its_test,
     setup_runs_only_when_it_changes,
+    an_upgrade_of_the_function_for_users_repeats_no_setup,
     late_removal_of_an_old_name_restarts_the_renamed_service,
     recovery_applies_only_the_services_that_changed,
 );
@@ -202,6 +203,32 @@ fn setup_runs_only_when_it_changes(shell: Shell) {
     for (services, expected) in sends.iter().zip(expected) {
         bed.applied(services);
         assert_eq!(bed.log().join(", "), expected);
+    }
+}
+
+fn an_upgrade_of_the_function_for_users_repeats_no_setup(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    let log = format!("echo setup >>'{}'", bed.state().join("log").display());
+    let function =
+        |body: &str, user: &str| format!("\ncreate_user() {{\n: {body}\n}}\ncreate_user {user}");
+    let declared = format!("\nprintf '+ %.200s\\n' log\n{log}");
+    let packages = "install_packages() { :; }\ninstall_packages git";
+    for (setup, runs) in [
+        (format!(":{}{declared}", function("1", "a")), true),
+        (format!(":{}{declared}", function("2", "a")), false),
+        (format!(":{}{declared}", function("2", "b")), true),
+        (format!("{packages}{}{declared}", function("2", "b")), true),
+        (format!("{packages}{}{declared}", function("3", "b")), false),
+        // A declared command may have a function of that name.
+        (format!(":{declared}{}", function("1", "a")), true),
+        (format!(":{declared}{}", function("2", "a")), true),
+    ] {
+        bed.applied(&[service("app").logged(&bed).command("setup", setup.clone())]);
+        assert_eq!(
+            bed.log().iter().any(|line| line == "setup"),
+            runs,
+            "{setup}"
+        );
     }
 }
 
