@@ -34,15 +34,18 @@ is_undisturbed() {
 }
 
 # Cuts the input into files of $1 MiB, and calls function $2 with each file and its number, from 1.
-# Up to $3 calls run while the next file is filled.
+# Up to $3 calls run while the next file is filled. The files are reused, since new pages cost more than the copy.
 in_parts() (
-	mebibytes=$1 consumer=$2 limit=$3 number=0
+	bytes=$(($1 << 20)) consumer=$2 limit=$3 number=0
 	set --
-	while part=$work/$consumer.$((number += 1)); do
-		dd bs=1M count="$mebibytes" iflag=fullblock status=none of="$part" || exit
-		[ -s "$part" ] || break
+	while part=$work/$consumer.$(((number += 1) % (limit + 1))); do
+		summary=$(LC_ALL=C dd bs=64K count=$((bytes >> 16)) iflag=fullblock conv=notrunc of="$part" 2>&1) ||
+			fail "$summary"
+		summary=${summary##*"$nl"} && size=${summary%% *}
+		[ "$size" != 0 ] || break
+		[ "$size" = $bytes ] || truncate -s "$size" "$part" || exit
 		[ $# -lt "$limit" ] || { wait "$1" && shift; } || exit
-		{ "$consumer" "$part" "$number" && rm "$part"; } &
+		"$consumer" "$part" "$number" &
 		set -- "$@" $!
 	done
 	for call; do wait "$call" || exit; done

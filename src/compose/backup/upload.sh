@@ -9,7 +9,7 @@ part_mebibytes=10 max_parts=10000
 retries=5 request_seconds=900
 
 print_element() { sed -n "s,.*<$1>\([^<]*\)<.*,\1,p" "$2" | head -n 1; }
-print_response_header() { tr -d '\r' <"$2" | sed -n "s/^$1: *//Ip" | tail -n 1; }
+print_response_header() { sed -n "s/\r//; s/^$1: *//Ip" "$2"; }
 # Sends the query $2 to $object with the further options, and writes the answer to the file $1.
 # A completion can fail after its status line.
 request() {
@@ -42,11 +42,9 @@ start_upload() {
 }
 upload_part() {
 	[ "$2" -le $max_parts ] || fail "an archive in a bucket can have at most $((max_parts * part_mebibytes / 1024)) GiB"
-	checksum=$(md5sum <"$1" | cut -c-32 | tr a-f A-F | basenc --base16 -d | base64)
-	request "$1.answer" "partNumber=$2&$upload" --upload-file "$1" --header "Content-MD5: $checksum"
+	request "$1.answer" "partNumber=$2&$upload" --upload-file "$1"
 	tag=$(print_response_header etag "$1.answer.headers")
 	say "$2 <Part><PartNumber>$2</PartNumber><ETag>$tag</ETag></Part>" >>"$work/parts"
-	rm -f "$1.answer" "$1.answer.headers" "$1.answer.errors"
 }
 complete_upload() {
 	printf '<CompleteMultipartUpload>%s</CompleteMultipartUpload>' \
