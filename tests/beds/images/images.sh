@@ -298,7 +298,7 @@ says "at /app/media/album, because \`persist\` covers that path"
 expect stored inside app 'cat /app/media/album/photo'
 seen "mounts with quoted fields were deployed, and the removal of one that hid other files waited for an order"
 
-edit_mesh 's/, options = .*"\]//'
+grid 0 rollback app --end
 echo 'run.worker = { command = ["sh", "-c", "echo $GRID_COPY >/uploads/copy-$GRID_COPY; exec sleep 1d"], count = 1 }' >>"$MESH/mesh.toml"
 grid 0 push box
 invocations() { at box systemctl show --property InvocationID grid.bed.app.web grid.bed.app.worker; }
