@@ -15,7 +15,7 @@ use camino::Utf8PathBuf;
 use super::git::{self, GitCheckout};
 use super::push::previous_name;
 use crate::mesh::{Loaded, Recipient};
-use crate::push::Superseded;
+use crate::push::{Record, Superseded};
 use crate::store::{AccessChanges, MeshStore, State, Store as _, StoreError};
 use crate::types::{Era, StoreId};
 
@@ -95,6 +95,12 @@ impl Reading {
         reading.has_store = true;
         reading.to_be_taken_out.clone_from(&access.removed);
         reading.sealed_for = store.to_be_sealed_for(&access.allowed(declared));
+        // As in a push, or a rolled-back service would seem to be behind. A damaged record stops only its readers.
+        if let Ok(record) = Record::load(&reading.state)
+            && let Some(mesh) = record.with_earlier_counts(&reading.loaded.mesh)
+        {
+            reading.loaded.mesh = mesh;
+        }
         Ok((reading, access))
     }
 }

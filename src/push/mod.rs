@@ -312,6 +312,8 @@ pub(crate) fn push_with_hooks(
 ) -> Result<PushResult, PushError> {
     let mut state = begin(mesh, options, ports.store, ports.hear)?;
     keeping::open_record(mesh, &ports.sources, &deploy, &mut state)?;
+    let with_counts = state.record.with_earlier_counts(mesh);
+    let mesh = with_counts.as_ref().unwrap_or(mesh);
     let declared = Keeping::nothing(mesh);
     let mut inputs = Inputs::new(
         (&declared, ports.sources),

@@ -68,13 +68,15 @@ pub(crate) fn inherited_digest(
     held: &ServiceManifest,
     new: &ServiceManifest,
 ) -> Option<Digest> {
+    let digest = |service| ServiceInputs::of(name, service).applies.digest();
     if restart_causes(name, held, new).is_some() {
-        return None;
+        // The inputs may return to those of the inherited digest, and the machine must still see a change.
+        let known = held.applied_as.filter(|known| *known == digest(new));
+        return known.map(|known| Digest::of(known.to_string().as_bytes()));
     }
     if held.files == new.files {
         return held.applied_as;
     }
-    let digest = |service| ServiceInputs::of(name, service).applies.digest();
     let known = held.applied_as.unwrap_or_else(|| digest(held));
     (known != digest(new)).then_some(known)
 }

@@ -135,3 +135,103 @@ fn a_version_that_cannot_have_the_copies_ignores_the_count() {
         assert_eq!(state(&team).1, units, "{earlier}");
     }
 }
+
+#[test]
+fn a_missing_volume_blocks_a_start_but_no_stop() {
+    require!("git", "root");
+    let team = deployed();
+    let record = "machines/a/volumes/app";
+    team.bench.file(record, "/mnt/detached\n");
+    let push = |old, new, copies| {
+        team.edit(old, new);
+        team.commit();
+        let seen = team.grid(FULL, "push --keep-versions");
+        assert_eq!(state(&team).1, copies, "{}", seen.all());
+        seen
+    };
+    let seen = push("count = 2", "count = 3", 2);
+    seen.exits(4).prints("is not mounted");
+    push("count = 3 }", "count = 3 }\nstopped = ['worker']", 0).exits(0);
+    let seen = push("stopped = ['worker']", "", 0);
+    seen.exits(4).prints("is not mounted");
+}
+
+#[test]
+fn a_provider_loads_its_accounts_when_a_process_starts() {
+    require!("git", "root");
+    let team = Team::new().mock("db/[!l]*");
+    team.edit(
+        r#"load = ["true"], check = ["true"] }"#,
+        "load = ['sh', '-c', 'echo load >>BENCH/applied'], check = ['true'] }\n\
+         run = { server = ['serve'], exporter = ['export'] }\nstopped = ['server']",
+    );
+    team.deploy();
+    team.take_applied();
+    team.edit("stopped = ['server']", "");
+    team.commit();
+    team.push().exits(0).prints("started db.server");
+    assert_eq!(team.take_applied(), ["load"]);
+}
+
+#[test]
+fn an_earlier_version_keeps_the_count_of_a_renamed_worker() {
+    require!("git", "root");
+    let team = deployed();
+    team.edit("run.worker", "run.jobs");
+    team.commit();
+    team.push().exits(0);
+    assert_eq!(state(&team).1, 0);
+    team.grid(FULL, "rollback app").exits(0);
+    assert_eq!(state(&team).1, 2);
+    let status = team.grid(FULL, "status --json").all();
+    assert!(!status.contains("differs"), "{status}");
+    for command in ["push --all", "push --keep-versions"] {
+        let output = team.grid(FULL, command).exits(0).all();
+        assert!(!output.contains("`count`"), "{output}");
+        assert_eq!(state(&team).1, 2, "{command}");
+    }
+}
+
+#[test]
+fn a_rollback_restarts_a_worker_whose_command_changed_while_it_was_stopped() {
+    require!("git", "root");
+    let team = deployed();
+    team.add_to_app("stopped = ['worker']");
+    team.commit();
+    team.push().exits(0);
+    team.edit("stopped = ['worker']", "");
+    team.edit("/bin/true", "/bin/echo");
+    team.commit();
+    team.push().exits(0);
+    let output = team.grid(FULL, "rollback app").exits(0).all();
+    assert!(!output.contains("drifted"), "{output}");
+    assert!(output.contains("applied app"), "{output}");
+}
+
+#[test]
+fn an_invalid_checkout_does_not_pretend_to_deliver_a_count_of_1() {
+    require!("git", "root");
+    let team = deployed();
+    team.append("[services.other]\nnode = 'unknown'");
+    team.grid(FULL, "push --keep-versions").exits(0);
+    for (old, new) in [("count = 2", "count = 1"), ("count = 1", "count = 99")] {
+        team.edit(old, new);
+        let seen = team.grid(FULL, "push --keep-versions").exits(4);
+        seen.prints("its edit of `count` of app is not delivered");
+        assert_eq!(state(&team).1, 2);
+    }
+}
+
+#[test]
+fn a_worker_with_a_runtime_directory_gets_and_loses_copies_without_a_restart() {
+    require!("git", "root");
+    let team = Team::new().mock("app/*");
+    team.add_to_app(&WORKER.replace('}', ", systemd.Service.RuntimeDirectory = 'app' }"));
+    team.deploy();
+    for (old, new) in [("count = 2", "count = 1"), ("count = 1", "count = 2")] {
+        team.edit(old, new);
+        let output = team.grid(FULL, "push --keep-versions").exits(0).all();
+        assert!(!output.contains("applied app"), "{output}");
+        assert!(output.contains(" app.worker_2"), "{output}");
+    }
+}

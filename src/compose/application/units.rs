@@ -64,7 +64,7 @@ impl Units<'_> {
             .collect()
     }
 
-    /// The number of a worker's first copy, and the units of the others. The first copy does not depend on `count`.
+    /// The number of a worker's first copy, and the units of the others. The first copy's unit does not depend on `count`.
     fn copies(&self, name: &ProcessName, process: &Process) -> Vec<(String, String)> {
         if !self.service.can_have_copies(name) {
             return Vec::new();
@@ -73,7 +73,11 @@ impl Units<'_> {
             Some(_) => format!("[Service]\n{}", super::container::number(process, copy)),
             None => format!("[Service]\nEnvironment=GRID_COPY={copy}\n"),
         };
-        let mut files = vec![(self.unit(name, "service") + FIRST_COPY_FILE, number(1))];
+        let mut first = number(1);
+        if self.service.count(name) > 1 && runtime_directories(process).next().is_some() {
+            first += "RuntimeDirectoryPreserve=yes\n";
+        }
+        let mut files = vec![(self.unit(name, "service") + FIRST_COPY_FILE, first)];
         for copy in 2..=self.service.count(name) {
             let label = copy_name(name, copy);
             let unit = self.service_unit(self.context, (name, copy), process, None);

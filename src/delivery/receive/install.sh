@@ -72,7 +72,8 @@ install_files() {
 		refuse_user_links "$file_path" && clear_path "$file_path" "$3" || return 1
 		if installs_path "$3" "$file_path"; then
 			set_aside_edit "$file_path" "$3" || return 1
-			has "$drifted_services" "$file_service" || drifted_services="$drifted_services $file_service"
+			follows_count "$line" "$3" || has "$drifted_services" "$file_service" ||
+				drifted_services="$drifted_services $file_service"
 		else
 			back_up "$file_path" || return 1
 		fi
@@ -81,6 +82,8 @@ install_files() {
 		if is_entry; then install_entry "$releases/$1/./$file_source" "$3"; else install_file "$releases/$1/./$file_source"; fi || return 1
 	done
 }
+# Whether the install line $1 is that of a first copy's drop-in, and differs from the lines $2. That needs no restart.
+follows_count() { [ "${file_path%.service.d/grid-copy.conf}" != "$file_path" ] && ! has_line "$2" "$1"; }
 # Sets aside the installed file $1 if it differs from its line in $2. An interrupted send leaves either version.
 set_aside_edit() {
 	local hash svc="$file_service"

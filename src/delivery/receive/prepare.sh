@@ -9,6 +9,7 @@ prepare() {
 	each_new_service require_volumes &&
 		each_new_service prepare_directory &&
 		place &&
+		each_unfrozen_service require_volumes_to_scale &&
 		each_unfrozen_service secure_server &&
 		each_new_service refuse_data_loss &&
 		each_new_service link_prebuilt_directory &&
@@ -239,7 +240,7 @@ print_disturbed() {
 	for line in $new_installs; do
 		parse_install "$line"
 		! has_line "$install_drift" "$file_path" || ! installs_path "$old_installs" "$file_path" ||
-			drifted_services="$drifted_services $file_service"
+			follows_count "$line" "$old_installs" || drifted_services="$drifted_services $file_service"
 	done
 	for line in $new_services; do
 		compare_service "$line" "$old_services"

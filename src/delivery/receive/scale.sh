@@ -21,8 +21,16 @@ is_scaled() {
 add_scale_step() {
 	! has "$steps" apply && is_scaled || return 0
 	has "$steps" check || steps="check $steps"
+	# A server may lose its accounts when it stops.
+	has "$steps" load || steps="$steps load"
 	steps="scale $steps"
 }
+adds_units() {
+	local units
+	[ -z "$rolling_back" ] && list_own_units "$new" "$old"
+}
+# A stop must not wait for a volume.
+require_volumes_to_scale() { ! is_scaled || ! adds_units || verify_volumes; }
 # Precedes the first stop, after which the former check would miss a unit.
 test_before_scaling() {
 	[ -z "$recovering" ] && is_scaled && ! is_paused && fails_former_check || return 0
@@ -39,19 +47,33 @@ on_dropped_containers() {
 	"$@"
 }
 scale_service() {
-	local other="$old" units GRID_LISTED_UNITS
+	local other="$old" units GRID_LISTED_UNITS earlier has_stamps="" status=0
 	[ "$1" = "$new" ] || other=$new
 	allow_for_stop "$other"
 	on_dropped_containers "$other" "$1" set_aside_container_data "$other" "$1" || return 1
 	expect_output "$1"
+	[ -z "$recovering" ] && adds_units && ! has_image "$1" "$1" && locate_directory "$releases/$1" &&
+		earlier=$(print_application_stamps) && has_stamps=1
 	mark_start apply
 	select_workdir "$1" active
 	list_own_units "$1" -
 	export GRID_LISTED_UNITS="$units"
 	# In a rollback, the script of $old may be that of an earlier release of grid, which would stop every unit.
-	run_step apply "$releases/$new/commands/$svc/stop" $((svc_apply_timeout + stop_time)) "$workdir" || return 1
+	run_step apply "$releases/$new/commands/$svc/stop" $((svc_apply_timeout + stop_time)) "$workdir" || status=1
+	[ -z "$has_stamps" ] || ! locate_directory "$releases/$1" || record_added_output "$earlier"
+	[ $status = 0 ] || return 1
 	[ "$rolling_back" ] || { note_units started "$new" "$old" && note_units stopped "$old" "$new"; }
 }
+# Adds the files of the starting units to the output of the first start. The other processes keep working meanwhile, so
+# this leaves out uploads, and the files that the application had written before, which have the stamps $1.
+record_added_output() (
+	cd "$directory" || exit 0
+	stamps=$(print_other_stamps "$(print_application_stamps)" "$1$nl$(print_output_paths | sed 's/^/- - - /')")
+	paths=$(for path in $(say "$stamps" | cut -d " " -f 4-); do is_from_visitor "${path#./}" || say "$path"; done)
+	umask 077
+	in_chunks print_present_sums "$(in_chunks print_started_files "$paths")" >>"$record.output"
+) 2>/dev/null
+print_started_files() { find "$@" -prune -newer "$root/run/started.apply.$svc" || :; }
 note_units() {
 	local units unit names=""
 	list_own_units "$2" "$3" || return 0

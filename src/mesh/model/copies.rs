@@ -1,5 +1,7 @@
 //! The copies of a worker. `count` is no part of a version.
 
+use std::collections::BTreeMap;
+
 use super::application::ProcessName;
 use crate::mesh::Service;
 
@@ -45,9 +47,11 @@ impl Service {
             .or_else(|| self.is_single(name).then_some("everywhere"))
     }
 
-    /// Takes the counts of `declared`, which says nothing about a worker that only another version has.
-    pub(crate) fn take_counts(&mut self, declared: &Self) {
-        (self.counts).retain(|name, _| !declared.can_have_copies(name));
-        self.counts.extend(declared.counts.clone());
+    /// The counts after a push of `declared`, which says nothing about a worker that only another version has.
+    pub(crate) fn counts_after(&self, declared: &Self) -> BTreeMap<ProcessName, u8> {
+        let mut counts = self.counts.clone();
+        counts.retain(|name, _| !declared.can_have_copies(name));
+        counts.extend(declared.counts.clone());
+        counts
     }
 }

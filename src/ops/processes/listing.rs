@@ -165,6 +165,8 @@ fn listed(
     let (restarts, hangs) =
         (status.as_ref()).map_or((0, None), |status| (status.restarts, status.hangs));
     let (state, last_run) = match status {
+        // A stopped daemon has no unit.
+        Some(_) if is_stopped && own.is_none() && now.is_some() => (ProcessState::Stopped, None),
         Some(status) => (status.state, status.last_run),
         None if is_stopped => (ProcessState::Stopped, None),
         None => return None,

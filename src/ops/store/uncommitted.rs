@@ -38,19 +38,29 @@ pub(super) fn drop_committed_holds(folder: &Utf8Path, loaded: &mut Loaded) {
     }
 }
 
-/// A refusal for each uncommitted edit of `stopped` or `count` that an outdated checkout cannot deliver.
+/// A refusal for each uncommitted edit of `stopped` or `count` that an outdated checkout cannot deliver, and for
+/// each `count` that an invalid one cannot.
 pub(crate) fn stopped_refusals(folder: &Utf8Path, loaded: &Loaded) -> Vec<Refusal> {
-    if loaded.checkout_state != CheckoutState::Outdated {
+    if loaded.checkout_state == CheckoutState::Current {
         return Vec::new();
     }
     let committed = committed(folder, loaded).map(|committed| committed.mesh);
     let edited = loaded.declared().services.values().filter_map(|service| {
+        let deployed = loaded.mesh.services.get(&service.name)?;
+        if loaded.checkout_state == CheckoutState::Invalid {
+            // A `count` with an error reads as 1, so that number is not delivered.
+            let counts = deployed.counts_after(service);
+            let is_reset = (deployed.counts.keys()).any(|name| !counts.contains_key(name));
+            return is_reset.then_some((service, "count"));
+        }
         let old = committed.as_ref()?.services.get(&service.name)?;
-        let others = [old, loaded.mesh.services.get(&service.name)?];
+        let others = [old, deployed];
         if others.iter().all(|other| other.stopped != service.stopped) {
             return Some((service, "stopped"));
         }
-        let has_new_count = others.iter().all(|other| other.counts != service.counts);
+        let has_new_count = others
+            .iter()
+            .all(|other| other.counts != other.counts_after(service));
         has_new_count.then_some((service, "count"))
     });
     let remedy = match loaded.service_errors {

@@ -243,7 +243,7 @@ fn take_settings(service: &mut Service, declared: &Service, state: &State, deplo
         service.stopped.extend(declared.stopped.iter().cloned());
         service.counts.extend(declared.counts.clone());
         if deploy.checkout == CheckoutState::Current {
-            service.take_counts(declared);
+            service.counts = service.counts_after(declared);
             service.is_private = declared.is_private;
             service.is_never_restarted = declared.is_never_restarted;
         }

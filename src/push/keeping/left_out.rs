@@ -56,7 +56,7 @@ fn of_service(old: &Service, new: &Service) -> Vec<&'static str> {
             old.is_never_restarted != new.is_never_restarted,
         ),
         ("stopped", old.stopped != new.stopped),
-        ("count", old.counts != new.counts),
+        ("count", old.counts != old.counts_after(new)),
     ])
 }
 

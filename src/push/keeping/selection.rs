@@ -112,7 +112,6 @@ fn hold(mesh: &mut Mesh, name: &ServiceName, holds_only_version: bool, state: &S
         (Some(entry), Some(service)) if holds_only_version => {
             // Routes and firewalls read these settings too.
             service.application = entry.service.application.clone();
-            service.counts.clone_from(&entry.service.counts);
             // The version may yet write to a path that is empty now.
             let edits = state.deployments.data.edits.iter();
             add_dropped_paths(mesh, edits.filter(|record| record.service == *name));
@@ -124,7 +123,7 @@ fn hold(mesh: &mut Mesh, name: &ServiceName, holds_only_version: bool, state: &S
         (service.stopped, service.image_source) = (stopped, None);
         if let Some(declared) = declared {
             service.is_private = declared.is_private;
-            service.take_counts(&declared);
+            service.counts = service.counts_after(&declared);
         }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::CatalogEntry;
 use super::chunks::{decode, encode, read_documents, write_document};
+use crate::mesh::Mesh;
 use crate::state::deployed::{Deployed, ServiceEntry};
 use crate::state::deployment::DeploymentUpdate;
 use crate::state::version::Version;
@@ -49,6 +50,24 @@ impl Record {
         let names = self.deployed.services.keys().chain(self.guessed.keys());
         let names: BTreeSet<_> = names.collect();
         names.into_iter().filter_map(|name| self.entry(name))
+    }
+
+    /// `declared` with the counts of the workers that only earlier versions have, if there are any.
+    pub fn with_earlier_counts(&self, declared: &Mesh) -> Option<Mesh> {
+        let mut mesh = None;
+        for (name, service) in &declared.services {
+            let Some(entry) = self.entry(name) else {
+                continue;
+            };
+            let counts = entry.service.counts_after(service);
+            if counts != service.counts
+                && let Some(service) =
+                    (mesh.get_or_insert_with(|| declared.clone()).services).get_mut(name)
+            {
+                service.counts = counts;
+            }
+        }
+        mesh
     }
 
     /// Those of the versions `ids` that are stored.

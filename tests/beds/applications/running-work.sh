@@ -420,11 +420,12 @@ persist = ["uploads/"]
 files = [{ path = ".", source = "app/" }]
 migrate = ["sh", "-c", "echo >>/srv/migrations"]
 run.web = ["sh", "-c", "exec python3 -B -m uvicorn --lifespan off --port \$PORT server:application"]
-run.worker = { command = ["sh", "queue_worker.sh"], count = 1, systemd.Service.TimeoutStopSec = "1h" }
+run.worker = { command = ["sh", "queue_worker.sh"], count = 1, systemd.Service = { TimeoutStopSec = "1h", RuntimeDirectory = "shop" } }
 check.http = "/"
 web = { domains = ["copies.example"], https = false, overlap = false }
 END
-URI=/var/lib/grid/bed/current/services/shop/bindings/cache/uri
+SHOP=/var/lib/grid/bed/current/services/shop
+URI=$SHOP/bindings/cache/uri
 set_count() { edit "/queue_worker/s/count = [0-9]*/count = $1/"; }
 visit_shop() { get box / -H 'Host: copies.example'; }
 invocations() { for name; do unit "shop.$name" InvocationID; done; }
@@ -449,7 +450,10 @@ load &
 loader=$!
 set_count 4
 release two
+at box sh -c "mkdir $SHOP/media && echo first >$SHOP/orders"
+close_gate visitors
 grid 0 push --keep-versions
+open_gate visitors
 says "started shop.worker_2, shop.worker_3, shop.worker_4"
 has_copies 4 one || fail "$(copies)"
 release one
@@ -475,6 +479,8 @@ expect "$first"$'\n'"$second" invocations web worker worker_2
 echo 'stopped = ["worker"]' >>"$MESH/mesh.toml"
 grid 0 push --keep-versions
 expect "" copies
+grid 0 ps shop
+matches 'shop.worker +box +stopped'
 edit '$d'
 grid 0 push --keep-versions
 has_copies 2 one || fail "$(copies)"
@@ -492,8 +498,15 @@ silent "shop.web"
 at box systemctl stop grid.bed.shop.worker_2
 grid 6 status --probe --exit-code
 says "shop.worker_2 stopped"
+at box systemctl stop grid.bed.shop.worker
+at box test -d /run/shop || fail "the first copy has deleted the shared runtime directory"
 release two
 set_count 3
+grid 4 push --behind
+says "media/photo"
+says "orders"
+silent "state-"
+at box rm -r $SHOP/media $SHOP/orders
 grid 0 push --behind
 has_copies 3 two || fail "after a deploy: $(copies)"
 grid 0 rotate cache/shop
