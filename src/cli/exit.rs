@@ -11,7 +11,7 @@ use crate::store::{BackendError, IdentityError, LockError, StoreError};
 /// The process exit code. The numbers are stable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exit {
-    /// Success. After a push, nothing is behind or waiting.
+    /// Success. After a push, nothing that it covers is behind or waiting.
     Done,
     /// General error.
     Failed,
@@ -83,7 +83,7 @@ impl Exit {
     /// The description used in messages and the man page.
     pub const fn meaning(self) -> &'static str {
         match self {
-            Self::Done => "success; after a push, nothing is behind or waiting",
+            Self::Done => "success; after a push, nothing that it covers is behind or waiting",
             Self::Failed => "general error",
             Self::Usage => {
                 "usage error: an unknown flag, machine or service, or a selector that matches nothing"
@@ -305,7 +305,7 @@ mod tests {
             .map(|exit| format!("{} {}", exit.code(), exit.meaning()))
             .collect();
         insta::assert_snapshot!(table.join("\n"), @"
-        0 success; after a push, nothing is behind or waiting
+        0 success; after a push, nothing that it covers is behind or waiting
         1 general error
         2 usage error: an unknown flag, machine or service, or a selector that matches nothing
         3 the declaration is invalid or requires another version of grid; site run: more than one network

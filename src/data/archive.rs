@@ -76,6 +76,8 @@ pub(crate) struct Host {
     pub boot: String,
     /// Like [`Entry::secrets`], with all generated secrets of the mesh.
     pub secrets: BTreeMap<SecretName, Digest>,
+    /// The databases or paths that the machine has failed to save.
+    pub omitted: Vec<Entry>,
 }
 
 impl fmt::Display for Entry {

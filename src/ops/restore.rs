@@ -2,6 +2,7 @@
 
 pub(crate) mod backups;
 pub(crate) mod beside;
+pub(crate) mod chooser;
 mod health;
 mod lost_store;
 mod manual;

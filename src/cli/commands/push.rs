@@ -36,7 +36,7 @@ use crate::push::{DataOptions, DeployOptions, PushOptions, PushResult, Scope};
         grid push --all --dry-run     preview without changing anything\n\n\
         A push mints the required accounts, sends releases, and flushes every machine that is behind, in as many rounds \
         as needed. It reports each machine it sent to and each that is not current at the end.\n\n\
-        Exit codes: 0 nothing is behind or waiting, 4 a machine failed or is waiting, 5 round limit reached, 7 another \
+        Exit codes: 0 success, 4 a machine failed or is waiting, 5 round limit reached, 7 another \
         push holds the lock or superseded this declaration, 8 a machine has a release from another store, \
         130 interrupted.\n\n\
         Ctrl-C finishes the sends in progress, starts no more and reports the machines still behind. A second Ctrl-C \

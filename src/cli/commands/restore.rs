@@ -113,11 +113,14 @@ fn restore_service(
     if arguments.beside {
         beside::require_databases(service)?;
     }
-    context
+    let nodes = context
         .choose(directory, loaded.declared(), &arguments.node)
         .or_else(|_| context.choose(directory, &loaded.mesh, &arguments.node))?;
-    let (storage, file, archive) =
-        source::open(context, (arguments, &reading), &service.name, file)?;
+    let target = (
+        &service.name,
+        (!arguments.node.is_empty()).then_some(&nodes),
+    );
+    let (storage, file, archive) = source::open(context, (arguments, &reading), target, file)?;
     if arguments.beside {
         return beside::run(context, arguments, &reading, service, &archive);
     }

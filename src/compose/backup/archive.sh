@@ -22,9 +22,14 @@ load_source() {
 	. "$own/source.$service"
 }
 
-# Prints the entry for the line $1 of $sources.
+# A file that keeps changing leaves the rest of its dump sound. Any other problem spoils the dump.
+count_problems() { grep -a '^grid-problem: ' "$work/messages" | grep -acvF "$changing_file"; }
+is_sound() { [ "$(count_problems)" = "$earlier_problems" ] && is_undisturbed; }
+# Runs the function $1 for the $line of $sources, and records that line if it fails.
+for_source() { ("$1") && is_sound || { say "$line" >"$work/failed" && return 1; }; }
+
 print_entry() {
-	item=${1#*"$tab"}
+	item=${line#*"$tab"}
 	found=$(act "$script" inspect "$item") || exit
 	IFS=" " read -r _ _ number holder content <<-END
 		$found
@@ -42,16 +47,16 @@ print_entry() {
 	description=$(act "$script" describe "$item") || exit
 	case $description in "" | *[!A-Za-z0-9_\ ]*) fail "the description of the data is invalid" ;; esac
 	if [ "$content" = 1 ]; then is_empty=false; else is_empty=true; fi
-	printf '{%s,"description":"%s","is_empty":%s}' "${1%%"$tab"*}" "$description" $is_empty
+	printf '{%s,"description":"%s","is_empty":%s}' "${line%%"$tab"*}" "$description" $is_empty
 }
 print_header() {
 	read_boot_id
-	printf '{%s,"time":"%s","proof":"%s","host":{"token":"%s","boot":"%s","secrets":%s},"entries":[' \
+	printf '{%s,"time":"%s","proof":"%s","host":{"token":"%s","boot":"%s","secrets":%s,"omitted":[%s]},"entries":[' \
 		"$header_fields" "$(date -u -d "@$began" +%FT%TZ)" "$(cat "$own/proof.$service")" \
-		"$(cat "$root/token")" "$boot_id" "$(cat "$own/secrets")"
+		"$(cat "$root/token")" "$boot_id" "$(cat "$own/secrets")" "$omitted"
 	separator=""
 	for line in $sources; do
-		printf %s "$separator" && print_entry "$line"
+		printf %s "$separator" && for_source print_entry || return
 		separator=,
 	done
 	printf ']}'
@@ -67,24 +72,39 @@ write_member() {
 	[ $((size % 512)) = 0 ] || head -c $((512 - size % 512)) /dev/zero
 }
 write_part() { write_member "$1" "$index/$(printf %08d $(($2 - 1)))"; }
+write_entry() {
+	{ act "$script" dump "${line#*"$tab"}" && true >"$work/dumped"; } | in_parts 8 write_part 1 &&
+		rm "$work/dumped" 2>/dev/null
+}
 write_archive() {
 	write_member "$work/header" backup.json || return
 	index=0
 	for line in $sources; do
-		{ act "$script" dump "${line#*"$tab"}" && true >"$work/dumped"; } | in_parts 8 write_part 1 &&
-			rm "$work/dumped" 2>/dev/null || return
+		for_source write_entry || return
 		index=$((index + 1))
 	done
 	true >"$work/empty" && write_member "$work/empty" end && head -c 1024 /dev/zero
 }
-# A file that keeps changing leaves the rest of its dump sound. Any other problem of a dump spoils the archive.
-is_sound() { ! grep '^grid-problem: ' "$work/messages" | grep -qvF "$changing_file" && is_undisturbed; }
-# Its standard error must be $work/messages.
+upload_archive() {
+	rm -f "$work/failed" "$work/dumped" "$work/written" "$work/encrypted" "$work/parts"
+	earlier_problems=$(count_problems) began=$(date +%s)
+	print_header >"$work/header" || return
+	upload_output write_archive is_sound && return
+	# An upload that fails also ends the dump.
+	[ -f "$work/encrypted" ] || rm -f "$work/failed"
+	return 1
+}
+# A database or path that cannot be saved fails the backup, but the others are uploaded. Its standard error must be
+# $work/messages.
 save() {
 	load_source
-	[ "$sources" ] || return 0
-	began=$(date +%s)
-	print_header >"$work/header" && is_sound && upload_output write_archive is_sound
+	omitted=""
+	while [ "$sources" ] && ! upload_archive; do
+		is_undisturbed && line=$(cat "$work/failed" 2>/dev/null) || return
+		omitted="${omitted:+$omitted,}{${line%%"$tab"*},\"description\":\"\",\"is_empty\":true}"
+		sources=$(say "$sources" | grep -avxFf "$work/failed")
+	done
+	[ -z "$omitted" ]
 }
 
 # Reports the data of $service that no archive has.

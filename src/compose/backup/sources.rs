@@ -192,15 +192,11 @@ fn add_databases(
     let has_password = (released.provides.iter()).any(|one| one.kind().admin_secret().is_some());
     let list = released.grant_file(provider).filter(|_| has_password);
     let traits = service.traits();
+    let queue_mark = (!traits.has_schemas).then(|| owner.mark());
     source
         .set("sources", &lines.collect::<String>())
         .set("password_file", list.map_or("", |file| file.path.as_str()))
-        .set(
-            "queue_mark",
-            &(!traits.has_schemas)
-                .then(|| owner.mark())
-                .unwrap_or_default(),
-        )
+        .set("queue_mark", &queue_mark.unwrap_or_default())
         .set(
             "reviews_databases",
             flag(traits.has_schemas && !service.server_units().is_empty()),

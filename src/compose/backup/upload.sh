@@ -16,7 +16,7 @@ request() {
 	answer=$1 query=$2
 	shift 2
 	status=$(printf 'url = "%s?%s"\n' "$object" "$query" | curl --disable --config "$own/key" --config - \
-		--silent --show-error --globoff --aws-sigv4 "aws:amz:$region:s3" --header Expect: \
+		--silent --show-error --globoff --aws-sigv4 "aws:amz:$region:s3" \
 		--header 'x-amz-content-sha256: UNSIGNED-PAYLOAD' --header 'Content-Type: application/octet-stream' \
 		--connect-timeout 20 --max-time "$request_seconds" --retry "$retries" --retry-all-errors \
 		--output "$answer" --dump-header "$answer.headers" --write-out '%{http_code}' "$@" 2>"$answer.errors") ||

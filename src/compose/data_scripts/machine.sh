@@ -90,11 +90,6 @@ stamp) write_stamp "$root/.stamp" ;;
 stamp-migration) write_stamp "$root/.stamp.$service" ;;
 shut | load | merge | undo | finish | retire | preflight | *-consumer | stop-workers)
 	lock_directory "$root" || fail "another transfer still runs in $root"
-	# The backup job stands back from the first action to the last. A full disk must not stop a restore.
-	case $action in
-	shut) touch "$root/.transfer.$service" 2>/dev/null ;;
-	undo | finish | retire) rm -f "$root/.transfer.$service" ;;
-	esac
 	;;
 # A rehearsal removes the leftovers of others, and must not delay a restore.
 rehearse | beside | abandon)

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2015,SC2154
 # Runs an action on a database server. $engine is the kind's script, which `as` and `via` may wrap.
 #
 # An engine keeps the replaced copy on its server. If a forced MySQL restore has no room there, the copy is a dump on
@@ -71,6 +71,8 @@ list_kept() {
 	done
 }
 
+# The backup job stands back until the databases are whole again. A full disk must not stop a restore.
+transfer=$root/.transfer.$service
 case $action in
 load)
 	if [ "$loads_in_place" ] && [ "$is_forced" ]; then make_room "$items" </dev/null || exit; fi
@@ -79,6 +81,7 @@ load)
 preflight | beside) provide_locales && call "$action" new "$items" with-input ;;
 rehearse) call rehearse new "$items" with-input ;;
 shut)
+	touch "$transfer" 2>/dev/null
 	# The engine tests the result.
 	[ -z "$shuts_by_list" ] || run_step load "$commands/empty"
 	call shut "$copy" "$items"
@@ -89,10 +92,11 @@ replaced)
 	;;
 undo | finish)
 	[ "$action" = finish ] || for item in $items; do put_back "$item" || exit; done
-	call "$action" live "$items" || exit
+	call "$action" live "$items" && rm -f "$transfer" || exit
 	for item in $items; do report_kept "$item"; done
 	rmdir "$aside" "${aside%/*}" 2>/dev/null
 	[ "$copy" = old ] || load_accounts || echo unfinished
 	;;
+retire) rm -f "$transfer" && call retire "$copy" "$items" ;;
 *) call "$action" "$copy" "$items" ;;
 esac

@@ -41,7 +41,7 @@
 #   volumes/NAME          the mount points that hold persistent data; drop-in files of the service's units require them
 #   .stamp                a fresh value that tells a new address from a clone
 #   .stamp.NAME           the last push that migrated a database of this provider without sending to its machine
-#   .transfer.NAME        a restore or move of this service is in progress, so the backup job leaves it alone
+#   .transfer.NAME        a restore or move of this server is in progress, so the backup job leaves it alone
 #   ceded                 the absolute paths that another mesh took over
 #   cache/NAME/           the cache of `build`
 #   set-aside/NAME/RUN/   files that a push would have deleted

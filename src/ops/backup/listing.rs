@@ -46,8 +46,11 @@ pub(crate) fn list(storage: &Storage, place: &Path, loaded: &Loaded) -> Result<V
             path: directory.path,
         });
     }
-    let uploads = uploads::list_own(storage, place, loaded)?.into_iter();
-    listed.extend(uploads.rev().map(|upload| ListedBackup {
+    let mut uploads = uploads::list_own(storage, place, loaded)?;
+    if listed.is_empty() && uploads.is_empty() {
+        uploads = uploads::list_inside(storage, place, loaded);
+    }
+    listed.extend(uploads.into_iter().rev().map(|upload| ListedBackup {
         path: upload.path,
         time: upload.time,
         bytes: upload.bytes,

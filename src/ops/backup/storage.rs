@@ -84,7 +84,7 @@ impl Storage {
                 && self.is_empty_prefix(path).is_ok_and(|is_empty| !is_empty))
     }
 
-    /// The files that are `depth` levels below `directory`, each with its size and the Unix time of its last write.
+    /// The files that are at most `depth` levels below `directory`, each with its size and the Unix time of its last write.
     pub(super) fn descendants(
         &self,
         directory: &Path,
@@ -92,7 +92,7 @@ impl Storage {
     ) -> io::Result<Vec<(PathBuf, u64, i64)>> {
         if let Self::Bucket(objects) = self {
             let mut found = objects.descendants(directory)?;
-            found.retain(|(path, ..)| path.ancestors().nth(depth) == Some(directory));
+            found.retain(|(path, ..)| path.ancestors().take(depth + 1).any(|one| one == directory));
             return Ok(found);
         }
         if !directory.is_dir() {
@@ -103,7 +103,7 @@ impl Storage {
             let found = path.metadata()?;
             Ok((path, found.len(), found.mtime()))
         };
-        let walk = WalkDir::new(directory).min_depth(depth).max_depth(depth);
+        let walk = WalkDir::new(directory).min_depth(1).max_depth(depth);
         walk.into_iter().map(describe).collect()
     }
 

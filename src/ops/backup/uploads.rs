@@ -59,12 +59,23 @@ pub(crate) fn list_own(storage: &Storage, place: &Path, loaded: &Loaded) -> Resu
     match list(storage, &place.join(own_directory(loaded)), 3) {
         // A key for manual backups may lack the right to list this path.
         Err(_) if loaded.declared().backup.is_none() && storage.is_bucket() => Ok(Vec::new()),
-        listed => listed,
+        listed => Ok(listed?
+            .into_iter()
+            .filter(|one| one.is_own(loaded))
+            .collect()),
     }
 }
 
-/// The uploads that are `depth` levels below `directory`, newest first.
-pub(crate) fn list(storage: &Storage, directory: &Path, depth: usize) -> Result<Vec<Upload>> {
+/// The uploads below `directory`, if that is the mesh's directory or one inside it. Those of another environment count
+/// only if `directory` names it. It may be any other directory, so that a failure to list it is none.
+pub(crate) fn list_inside(storage: &Storage, directory: &Path, loaded: &Loaded) -> Vec<Upload> {
+    let mut uploads = list(storage, directory, 4).unwrap_or_default();
+    uploads.retain(|one| one.is_own(loaded) || one.path.ancestors().nth(4) != Some(directory));
+    uploads
+}
+
+/// The uploads that are at most `depth` levels below `directory`, newest first.
+fn list(storage: &Storage, directory: &Path, depth: usize) -> Result<Vec<Upload>> {
     let files = storage.descendants(directory, depth);
     let mut files = files.map_err(DataError::file("read", directory))?;
     // Two uploads of one second keep the order of their arrival.

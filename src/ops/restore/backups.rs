@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-use super::timeline::{self, History, Pick, Version, WINDOW};
+use super::chooser::{Chooser, LEFT_BEHIND, UNVERIFIED};
+use super::timeline::{self, Pick, Version, WINDOW};
 use super::{manual, open_archive};
 use crate::compose::rules::data::{has_data, is_data_server};
 use crate::data::archive::{Archive, Entry};
@@ -15,7 +16,6 @@ use crate::ops::backup::directory::{BackupDirectory, Choice};
 use crate::ops::backup::storage::Storage;
 use crate::ops::backup::uploads::{self, Upload};
 use crate::ops::text::quoted;
-use crate::store::Identity;
 use crate::types::{Finding, FindingKind, NodeName, ServiceName, parallel};
 
 pub(crate) struct Backups {
@@ -38,27 +38,24 @@ pub(crate) struct Chosen {
     pub notes: Vec<Finding>,
 }
 
-/// The inputs of a choice.
-#[derive(Clone, Copy)]
-pub(crate) struct Chooser<'a> {
-    pub loaded: &'a Loaded,
-    pub identity: &'a Identity,
-    pub history: History<'a>,
-    pub is_forced: bool,
-    /// `--from`.
-    pub machine: Option<&'a str>,
-}
-
 /// An archive whose header has yet to be read: its path, time, service and machine.
 type Candidate = (PathBuf, Timestamp, ServiceName, Option<NodeName>);
 
+/// An archive that is not used: its time, its path and the cause.
+type Skipped = (Timestamp, PathBuf, String);
+
+fn candidate(upload: &Upload) -> Candidate {
+    let upload = upload.clone();
+    (upload.path, upload.time, upload.service, Some(upload.node))
+}
+
 impl Backups {
-    /// For the restore of one `service`, `place` may also be the directory of any environment's uploads.
+    /// `place` may also be a directory among the uploads. Those of another environment count if `takes_foreign`.
     pub fn find(
         storage: &Storage,
         place: &Path,
         loaded: &Loaded,
-        service: Option<&str>,
+        takes_foreign: bool,
     ) -> Result<Self> {
         let manual = BackupDirectory::choose(storage, place, loaded);
         let mut uploads = match &manual {
@@ -68,8 +65,9 @@ impl Backups {
             }
             Err(_) => Vec::new(),
         };
-        if let (Err(DataError::Missing(_)), [], Some(name)) = (&manual, &uploads[..], service) {
-            uploads = uploads::list(storage, &place.join(name), 2)?;
+        if let (Err(DataError::Missing(_)), []) = (&manual, &uploads[..]) {
+            uploads = uploads::list_inside(storage, place, loaded);
+            uploads.retain(|upload| takes_foreign || upload.is_own(loaded));
         }
         let mut notes = Vec::new();
         let manual = match manual {
@@ -100,6 +98,19 @@ impl Backups {
 
     pub fn has_uploads(&self) -> bool {
         !self.uploads.is_empty()
+    }
+
+    /// Whether an upload shows a push that the store of `chooser` lacks.
+    pub(super) fn shows_later_push(&self, chooser: Chooser<'_>) -> Result<bool> {
+        let mut seen = BTreeSet::new();
+        let uploads = self.uploads.iter();
+        let newest = uploads.filter(|one| seen.insert((&one.service, &one.node)));
+        let newest: Vec<_> = newest.map(candidate).collect();
+        let versions = self.read_headers(chooser, &Vec::from_iter(&newest))?;
+        let mut tokens = versions.iter().flatten().filter_map(Version::token);
+        Ok(chooser.history.state.is_some_and(|state| {
+            tokens.any(|one| one.store == state.id && (one.era, one.push) > (state.era, state.push))
+        }))
     }
 
     pub(super) fn is_scheduled(&self, chooser: Chooser<'_>, name: &ServiceName) -> bool {
@@ -159,15 +170,9 @@ impl Backups {
                 notes,
             });
         }
-        let uploads = self.uploads_of(chooser, name).cloned();
-        candidates.extend(uploads.map(|one| (one.path, one.time, one.service, Some(one.node))));
+        candidates.extend(self.uploads_of(chooser, name).map(candidate));
         candidates.sort_by_key(|(_, time, ..)| std::cmp::Reverse(*time));
-        match self.choose_among(chooser, name, &candidates, false) {
-            Err(DataError::Missing(_)) if chooser.is_forced => {
-                self.choose_among(chooser, name, &candidates, true)
-            }
-            chosen => chosen,
-        }
+        self.choose_among(chooser, name, &candidates)
     }
 
     /// The machines whose files are restored. `None` stands for the one copy, on whichever machine it was.
@@ -205,46 +210,33 @@ impl Backups {
         chooser: Chooser<'_>,
         name: &ServiceName,
         candidates: &[Candidate],
-        trusts_lost_store: bool,
     ) -> Result<Chosen> {
-        let (mut files, mut notes) = (BTreeMap::new(), Vec::new());
+        let (mut files, mut notes, mut is_unverified) = (BTreeMap::new(), Vec::new(), false);
         let mut parts = BTreeMap::<PathBuf, Vec<_>>::new();
         for copy in self.copies(chooser, name) {
             let is_here = |node: &NodeName| {
                 (copy.as_ref()).is_none_or(|copy| copy == chooser.history.current_node(node))
             };
             let is_selected = |entry: &Entry| is_here(&entry.node);
-            let own = candidates
-                .iter()
-                .filter(|(.., node)| node.as_ref().is_none_or(is_here));
-            let (mut versions, mut skipped) = (Vec::new(), Vec::new());
-            for batch in own.collect::<Vec<_>>().chunks(WINDOW) {
-                for (candidate, version) in batch.iter().zip(self.read_headers(chooser, batch)?) {
-                    match version.and_then(|one| chooser.admit(name, one, trusts_lost_store)) {
-                        Ok(version) => versions.push(version),
-                        Err(cause) => skipped.push((candidate.1, candidate.0.clone(), cause)),
-                    }
-                }
-                let outdated = timeline::remove_outdated(&mut versions).into_iter();
-                skipped.extend(outdated.map(|one| (one.time, one.path, LEFT_BEHIND.to_owned())));
-                let picks = timeline::pick(&versions, is_selected);
-                if versions.len() >= WINDOW && picks.iter().all(|pick| pick.is_final) {
-                    break;
-                }
-            }
+            let own = candidates.iter();
+            let own = own.filter(|(.., node)| node.as_ref().is_none_or(is_here));
+            let own: Vec<_> = own.collect();
+            let (versions, skipped) = self.read_versions(chooser, name, &own, is_selected)?;
             refuse_clone(name, &versions)?;
-            let newest = versions.first().map(|version| version.time);
-            skipped.retain(|(time, ..)| newest.is_none_or(|newest| *time >= newest));
             notes.extend(describe_skipped(name, &skipped));
-            for pick in timeline::pick(&versions, is_selected) {
-                let Version { path, time, .. } = pick.version;
-                notes.extend((Some(*time) != newest).then(|| describe_emptied(name, &pick)));
+            let picks = timeline::pick(&versions, is_selected);
+            notes.extend(describe_lost_store(name, &versions, &picks));
+            for pick in picks {
+                notes.extend(describe_fallback(name, &pick));
+                let Some((version, index)) = pick.source else {
+                    continue;
+                };
+                chooser.require_trust(version)?;
+                is_unverified |= version.is_unverified && version.node.is_some();
                 let node = copy.as_ref().unwrap_or(&pick.newest.node).clone();
-                parts
-                    .entry(path.clone())
-                    .or_default()
-                    .push((pick.index, node));
-                files.insert(path.clone(), *time);
+                let entries = parts.entry(version.path.clone()).or_default();
+                entries.push((index, node));
+                files.insert(version.path.clone(), version.time);
             }
         }
         let open = |(path, entries): (PathBuf, _)| {
@@ -262,9 +254,45 @@ impl Backups {
         Ok(Chosen {
             archive,
             files,
-            is_unverified: trusts_lost_store,
+            is_unverified,
             notes,
         })
+    }
+
+    /// The usable versions of one copy, as far back as the choice needs them, and the newer archives that are not.
+    fn read_versions(
+        &self,
+        chooser: Chooser<'_>,
+        name: &ServiceName,
+        candidates: &[&Candidate],
+        is_selected: impl Fn(&Entry) -> bool,
+    ) -> Result<(Vec<Version>, Vec<Skipped>)> {
+        let (mut versions, mut skipped) = (Vec::new(), Vec::new());
+        for batch in candidates.chunks(WINDOW) {
+            for (candidate, version) in batch.iter().zip(self.read_headers(chooser, batch)?) {
+                match version.and_then(|one| chooser.admit(name, one)) {
+                    Ok(version) => versions.push(version),
+                    Err(cause) => skipped.push((candidate.1, candidate.0.clone(), cause)),
+                }
+            }
+            for one in timeline::remove_outdated(&mut versions) {
+                skipped.push((one.time, one.path, LEFT_BEHIND.to_owned()));
+            }
+            for one in timeline::remove_unverified(&mut versions, chooser.is_forced) {
+                let cause = describe_unverified(name, &one);
+                skipped.push((one.time, one.path, cause));
+            }
+            let may_find_verified =
+                chooser.history.state.is_some() && versions.iter().all(|one| one.is_unverified);
+            let picks = timeline::pick(&versions, &is_selected);
+            let is_final = !may_find_verified && picks.iter().all(|pick| pick.is_final);
+            if versions.len() >= WINDOW && is_final {
+                break;
+            }
+        }
+        let newest = versions.first().map(|version| version.time);
+        skipped.retain(|(time, ..)| newest.is_none_or(|newest| *time >= newest));
+        Ok((versions, skipped))
     }
 
     /// The inner error tells why an object is no archive. A failed request must not lead to an older one.
@@ -283,6 +311,7 @@ impl Backups {
                     service,
                     node,
                     header,
+                    is_unverified: false,
                 })),
                 Err(DataError::Io(cause)) => Err(DataError::file("read", &path)(cause)),
                 Err(cause) => Ok(Err(cause.to_string())),
@@ -291,77 +320,6 @@ impl Backups {
         };
         let found = parallel::map(batch.iter().enumerate().collect(), WINDOW, read);
         BTreeMap::from_iter(found).into_values().collect()
-    }
-}
-
-const LEFT_BEHIND: &str = "it comes from a host that had been replaced";
-const FORGED: &str = "the machine in its path has not written it";
-const UNVERIFIED: &str =
-    "only the store that it was made with can verify it; pass --force to trust it";
-
-impl Chooser<'_> {
-    fn current_name(self, name: &ServiceName) -> ServiceName {
-        let handovers = self
-            .history
-            .state
-            .map(|one| &one.deployments.data.handovers);
-        let current = handovers.map(|all| all.current_name(&self.loaded.mesh, name));
-        current.unwrap_or(name).clone()
-    }
-
-    fn admit(
-        self,
-        name: &ServiceName,
-        version: Version,
-        trusts_lost_store: bool,
-    ) -> std::result::Result<Version, String> {
-        let (history, loaded) = (self.history, self.loaded);
-        // The operator has named the directory of another environment, whose store is not open.
-        if Upload::at(&version.path).is_some_and(|upload| !upload.is_own(loaded)) {
-            return Ok(version);
-        }
-        let cause = if !version
-            .header
-            .is_from(&loaded.mesh.name, loaded.environment())
-        {
-            format!("it has the data of {}", version.header.origin())
-        } else if history.is_authentic(&version) {
-            if !history.is_left_behind(name, &version) {
-                return Ok(version);
-            }
-            LEFT_BEHIND.to_owned()
-        } else if !history.is_of_lost_store(&version) {
-            FORGED.to_owned()
-        } else if trusts_lost_store {
-            return Ok(version);
-        } else {
-            UNVERIFIED.to_owned()
-        };
-        Err(cause)
-    }
-
-    /// Refuses a named `archive` in this mesh's uploads that its machine has not written, unless it is forced.
-    pub fn require_authentic(self, path: &Path, archive: &Archive) -> Result<()> {
-        let Some(upload) = Upload::at(path).filter(|upload| upload.is_own(self.loaded)) else {
-            return Ok(());
-        };
-        let version = Version {
-            path: upload.path,
-            time: upload.time,
-            service: upload.service,
-            node: Some(upload.node),
-            header: archive.header.clone(),
-        };
-        let cause = match self.history.is_of_lost_store(&version) {
-            _ if self.history.is_authentic(&version) => return Ok(()),
-            true if self.is_forced => return Ok(()),
-            true => UNVERIFIED,
-            false => FORGED,
-        };
-        Err(DataError::Refused(format!(
-            "cannot restore {}: {cause}",
-            path.display()
-        )))
     }
 }
 
@@ -376,10 +334,7 @@ fn refuse_clone(name: &ServiceName, versions: &[Version]) -> Result<()> {
     )))
 }
 
-fn describe_skipped(
-    name: &ServiceName,
-    skipped: &[(Timestamp, PathBuf, String)],
-) -> Option<Finding> {
+fn describe_skipped(name: &ServiceName, skipped: &[Skipped]) -> Option<Finding> {
     let (_, path, cause) = skipped.iter().max_by_key(|(time, ..)| *time)?;
     let others = match skipped.len() - 1 {
         0 => String::new(),
@@ -389,9 +344,38 @@ fn describe_skipped(
     Some(FindingKind::Backup.warning(text).of(name))
 }
 
-fn describe_emptied(name: &ServiceName, pick: &Pick<'_>) -> Finding {
-    let (entry, path) = (pick.newest, pick.version.path.display());
-    let text =
-        format!("{entry} has become empty, so it comes from {path}, the last backup with content");
-    FindingKind::Data.warning(text).of(name).on(&entry.node)
+fn describe_unverified(name: &ServiceName, version: &Version) -> String {
+    let path = quoted(&version.path.to_string_lossy());
+    format!("{UNVERIFIED}; `grid restore {name} {path} --force` trusts it")
+}
+
+/// After the loss of a store, a new deploy may have uploaded a fresh database that looks like the newest data.
+fn describe_lost_store(
+    name: &ServiceName,
+    versions: &[Version],
+    picks: &[Pick<'_>],
+) -> Option<Finding> {
+    let mut sources = picks.iter().filter_map(|pick| pick.source);
+    let is_unused = sources.all(|(version, _)| !version.is_unverified);
+    let mut uploads = versions
+        .iter()
+        .filter(|one| is_unused && one.node.is_some());
+    let cause = describe_unverified(name, uploads.find(|one| one.is_unverified)?);
+    let text = format!("an older backup of {name} comes from before this store: {cause}");
+    Some(FindingKind::Backup.warning(text).of(name))
+}
+
+fn describe_fallback(name: &ServiceName, pick: &Pick<'_>) -> Option<Finding> {
+    let entry = pick.newest;
+    let text = match pick.source.map(|(version, _)| version.path.display()) {
+        None => format!("{entry} is not restored, since its machine has failed to save it"),
+        Some(path) if pick.is_omitted => {
+            format!("the newest backup lacks {entry}, so it comes from {path}")
+        }
+        Some(path) if pick.is_earlier => format!(
+            "{entry} has become empty, so it comes from {path}, the last backup with content"
+        ),
+        Some(_) => return None,
+    };
+    Some(FindingKind::Data.warning(text).of(name).on(&entry.node))
 }

@@ -1,8 +1,8 @@
-//! A recovery from the machines' uploads alone, which have no copy of the store.
+//! A recovery from the machines' uploads, with no copy of the store or an outdated one.
 
 use crate::compose::rules::data::{has_data, is_data_server, place_on};
 use crate::mesh::{Mesh, Service};
-use crate::state::data::{LiveCopy, ServiceData};
+use crate::state::data::LiveCopy;
 use crate::state::deployment::DeploymentUpdate;
 use crate::store::{Change, Store, StoreError};
 
@@ -10,12 +10,14 @@ use crate::store::{Change, Store, StoreError};
 pub(super) fn expect_declared_data(mesh: &Mesh, store: &mut dyn Store) -> Result<(), StoreError> {
     let mut records = store.load()?.deployments.data;
     for service in mesh.services.values().filter(|service| has_data(service)) {
-        let expected = || ServiceData {
-            copies: declared_copies(mesh, service),
-            ..ServiceData::default()
-        };
-        let name = service.name.clone();
-        records.services.entry(name).or_insert_with(expected);
+        let copies = &mut records
+            .services
+            .entry(service.name.clone())
+            .or_default()
+            .copies;
+        let mut declared = declared_copies(mesh, service);
+        declared.retain(|new| copies.iter().all(|known| known.database != new.database));
+        copies.extend(declared);
     }
     store.commit(&[Change::Deployments(DeploymentUpdate {
         data: Some(Box::new(records)),

@@ -9,7 +9,8 @@ use std::slice;
 
 use jiff::Timestamp;
 
-use super::backups::{Backups, Chooser, Chosen};
+use super::backups::{Backups, Chosen};
+use super::chooser::Chooser;
 use super::timeline::History;
 use super::{Restore, RestoredArchive};
 use crate::compose::rules::data::missing;
@@ -23,7 +24,7 @@ use crate::ops::data::{DataAccess, DataFailure};
 use crate::ops::text::short_list;
 use crate::push::PushResult;
 use crate::state::data::CopyState;
-use crate::store::{Identity, Store};
+use crate::store::{Identity, State, Store};
 use crate::types::ServiceName;
 
 #[derive(Debug, Default)]
@@ -66,6 +67,8 @@ pub(crate) struct Recovery {
     pub failures: Vec<DataFailure>,
     /// Whether the store may have to come from the manual backup.
     imports_store: bool,
+    /// Whether the uploads show a push after that backup.
+    is_export_outdated: bool,
     identity: Identity,
     is_forced: bool,
 }
@@ -74,7 +77,7 @@ impl Recovery {
     pub fn open(backups: Backups, chooser: Chooser<'_>) -> Result<Self> {
         let (identity, imports_store) = (chooser.identity, chooser.history.state.is_none());
         let manual = backups.manual.as_ref();
-        let exported = match manual.filter(|_| imports_store && backups.has_uploads()) {
+        let mut exported = match manual.filter(|_| imports_store && backups.has_uploads()) {
             Some(choice) => {
                 let file = choice.directory.store();
                 let (export, _) =
@@ -83,11 +86,13 @@ impl Recovery {
             }
             None => None,
         };
-        let history = History {
-            state: chooser.history.state.or(exported.as_ref()),
-            ..chooser.history
-        };
-        let chooser = Chooser { history, ..chooser };
+        let is_export_outdated = exported.is_some()
+            && backups.shows_later_push(with_store(chooser, exported.as_ref()))?;
+        if let Some(state) = exported.as_mut().filter(|_| is_export_outdated) {
+            // The data may have moved since, so the checkout tells its machines.
+            state.deployments.data.services.clear();
+        }
+        let chooser = with_store(chooser, exported.as_ref());
         let (mut archives, mut failures) = (BTreeMap::new(), Vec::new());
         for name in backups.services(chooser) {
             match backups.choose(chooser, &name) {
@@ -108,6 +113,7 @@ impl Recovery {
             archives,
             failures: failures.collect(),
             imports_store,
+            is_export_outdated,
             identity: identity.clone(),
             is_forced: chooser.is_forced,
         })
@@ -121,8 +127,11 @@ impl Recovery {
 
     /// Whether no store knows the services that ran, so that they come from the checkout.
     pub fn deploys_checkout(&self) -> bool {
-        let mut archives = self.archives.values();
-        self.exporting_backup().is_none() && archives.any(|chosen| chosen.is_unverified)
+        self.is_export_outdated || (self.exporting_backup().is_none() && self.is_unverified())
+    }
+
+    pub fn is_unverified(&self) -> bool {
+        self.archives.values().any(|chosen| chosen.is_unverified)
     }
 
     /// Whether the backups have `name`, even if they cannot be used.
@@ -214,6 +223,14 @@ impl Recovery {
         }
         Ok(())
     }
+}
+
+fn with_store<'a>(chooser: Chooser<'a>, exported: Option<&'a State>) -> Chooser<'a> {
+    let history = History {
+        state: chooser.history.state.or(exported),
+        ..chooser.history
+    };
+    Chooser { history, ..chooser }
 }
 
 fn failure_of(name: &ServiceName, cause: &DataError) -> DataFailure {

@@ -35,10 +35,12 @@ pub(super) struct Version {
     pub service: ServiceName,
     pub node: Option<NodeName>,
     pub header: Header,
+    /// Whether only the lost store that it was made with could verify it.
+    pub is_unverified: bool,
 }
 
 impl Version {
-    fn token(&self) -> Option<Token> {
+    pub fn token(&self) -> Option<Token> {
         Some(self.header.host.as_ref()?.token)
     }
 }
@@ -138,6 +140,15 @@ pub(super) fn remove_outdated(versions: &mut Vec<Version>) -> Vec<Version> {
     versions.extract_if(.., is_outdated).collect()
 }
 
+/// Removes and returns the unverified versions that are newer than a verified one, since a host of a lost store keeps
+/// uploading. `keeps_manual` exempts manual backups, to which an earlier release gave no proof.
+pub(super) fn remove_unverified(versions: &mut Vec<Version>, keeps_manual: bool) -> Vec<Version> {
+    let newer = versions.iter().position(|one| !one.is_unverified);
+    let is_removed = |one: &mut Version| one.node.is_some() || !keeps_manual;
+    let removed = versions.extract_if(..newer.unwrap_or(0), is_removed);
+    removed.collect()
+}
+
 /// The newest upload of another host that takes turns with that of the newest version. A reboot never returns.
 pub(super) fn find_clone(versions: &[Version]) -> Option<&Version> {
     fn boot(version: &Version) -> Option<&str> {
@@ -155,17 +166,22 @@ pub(super) fn find_clone(versions: &[Version]) -> Option<&Version> {
     boots.get(1).copied().filter(|_| takes_turns)
 }
 
-/// An entry of an archive, by its position.
+/// The source of one database or path.
 pub(super) struct Pick<'v> {
-    pub version: &'v Version,
-    pub index: usize,
-    /// The entry of the newest version for which it stands.
+    /// Its entry in the newest version.
     pub newest: &'v Entry,
+    /// Whether the newest version lacks it.
+    pub is_omitted: bool,
+    /// A version, and the position of the entry in it. `None` if it is omitted, and no version has it.
+    pub source: Option<(&'v Version, usize)>,
+    /// Whether that is not the newest version.
+    pub is_earlier: bool,
     /// False if a still older version may have content.
     pub is_final: bool,
 }
 
-/// The selected entries of the newest version. One that has become empty comes from the last version with content.
+/// The selected entries of the newest version. One that is omitted or has become empty comes from the last version with
+/// content.
 pub(super) fn pick(versions: &[Version], is_selected: impl Fn(&Entry) -> bool) -> Vec<Pick<'_>> {
     let Some(first) = versions.first() else {
         return Vec::new();
@@ -183,18 +199,21 @@ pub(super) fn pick(versions: &[Version], is_selected: impl Fn(&Entry) -> bool) -
             ))
         })
     };
-    let entries = first.header.entries.iter().enumerate();
-    let picks = entries
-        .filter(|(_, entry)| is_selected(entry))
-        .map(|(index, newest)| {
+    let saved = first.header.entries.iter().enumerate();
+    let saved = saved.map(|(index, entry)| (entry, Some((first, index))));
+    let omitted = first.header.host.iter().flat_map(|host| &host.omitted);
+    let picks = saved
+        .chain(omitted.map(|entry| (entry, None)))
+        .filter(|(entry, _)| is_selected(entry))
+        .map(|(newest, own)| {
             // In a manual backup, the operator has seen the loss, and an empty queue is none.
-            let is_lost = newest.is_empty && first.node.is_some();
+            let is_lost = own.is_none() || (newest.is_empty && first.node.is_some());
             let earlier = is_lost.then(|| last_content(newest)).flatten();
-            let (version, index) = earlier.unwrap_or((first, index));
             Pick {
-                version,
-                index,
                 newest,
+                is_omitted: own.is_none(),
+                source: earlier.or(own),
+                is_earlier: earlier.is_some(),
                 is_final: !is_lost || earlier.is_some(),
             }
         });

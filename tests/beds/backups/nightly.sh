@@ -2,7 +2,7 @@
 # bed: machines back themselves up with a write-only key, and only their true, complete archives win a recovery
 # needs: root ip nsenter cgroup2 curl git age python3 bare conda:minio conda:minio-client
 # slow
-# all: move debian-12
+# all: move old-export debian-12
 # shellcheck disable=SC2016
 # shellcheck source=tests/beds/support/bed.sh
 . "$(dirname "$0")/../support/bed.sh"
@@ -26,6 +26,23 @@ edit() { sed -i "$1" "$MESH/mesh.toml"; }
 in_app() { at "${2:-web}" sh -ec "cd $root/current/services/app; $1"; }
 back_up() { at "$1" systemctl start "grid.shop.grid-backup.${2:-$1}.service" 2>/dev/null; }
 report() { at "$1" sh -c "sh $root/current/commands/grid-watch/watch report" >/dev/null; }
+commit_mesh() {
+  git init -q "$MESH"
+  git -C "$MESH" add .
+  git -C "$MESH" -c user.name=maria -c user.email=maria@example.com commit -qm 'Declare the mesh'
+  git clone -q --bare "$MESH" "$B/origin"
+}
+lose_machines() {
+  local name MACHINES=()
+  for name in atlas web; do
+    bare down $name
+    ssh-keygen -R "$(address $name)" -f "$HOME/.ssh/known_hosts" >/dev/null 2>&1
+  done
+  machines atlas web
+  rm -rf "$MESH"
+  git clone -q "$B/origin" "$MESH"
+}
+lose_store() { for key in $(keys store/); do s3 "grid/$key" -X DELETE; done; }
 
 awk -v RS='```' 'sub(/^json\n/, "") && /PutObject/' "$REPOSITORY/docs/tasks/backups.md" |
   sed 's/my-bucket/grid/' >"$B/policy.json"
@@ -116,11 +133,42 @@ matches 'grid-backup.atlas +atlas +scheduled'
 grid 0 status --probe --exit-code
 grid 0 backup --list $url
 matches "MiB +scheduled: app on web +$url/shop/_base/app/web/"
+for inside in shop shop/_base shop/_base/app/web; do
+  grid 0 backup --list $url/$inside
+  says 'scheduled: app on web'
+done
 s3 "grid/$(newest app)" | age -d -i "$identity" | tar -t >"$OUT"
 says 1/00000001
 ! at web journalctl | grep -qF "$(newest app | sed 's/.*Z-//')" || fail "the journal has the name of an object"
 expect '' at web grep -rl AGE-SECRET-KEY $root
 seen "the timer uploaded every database and path"
+
+if [ "${BED_VARIANT-}" = old-export ]; then
+  add_files() { printf '[services.%s]\nnode = "web"\npersist = ["files/"]\n' "$1" >>"$MESH/mesh.toml"; }
+  add_files notes
+  grid 0 push --behind
+  at web sh -c "echo old >$root/current/services/notes/files/a"
+  back_up web
+  grid 0 backup --all $url
+  grid 0 move notes atlas
+  add_files later
+  grid 0 push --behind
+  at atlas sh -c "echo moved >$root/current/services/notes/files/a"
+  at web sh -c "echo added >$root/current/services/later/files/a"
+  in_app 'sh -e data order second'
+  data=$(in_app 'sh -e data show')
+  back_up atlas
+  back_up web
+  commit_mesh
+  lose_machines
+  lose_store
+  grid 0 restore --all $url --yes
+  expect "$data" in_app 'sh -e data show'
+  expect moved at atlas cat $root/current/services/notes/files/a
+  expect added at web cat $root/current/services/later/files/a
+  seen "an old manual backup gave the secrets, and hid neither a move nor a new service"
+  exit
+fi
 
 # With /run/stall, the dump stops in its middle, with its locks.
 at atlas sh -ec 'program=$(echo /usr/lib/postgresql/*/bin/pg_dump) && mv "$program" "$program.real"
@@ -187,12 +235,19 @@ grid 4 run grid-backup atlas
 says 'the backup of db is incomplete: no service declares the database stray'
 expect $((saved + 1)) count db
 at atlas runuser -u postgres -- sh -c 'cd / && dropdb stray'
+in_app 'cp state.sqlite3 media/bad.db && yes | head -c 200 | dd of=media/bad.db bs=1 seek=4096 conv=notrunc status=none
+  sh data sqlite "INSERT INTO orders VALUES (1)"'
+grid 4 run grid-backup web
+says 'media/bad.db is corrupt'
+grid 0 restore app $url --yes
+says 'the newest backup lacks media/ on web'
+expect 2 in_app 'test ! -e media/bad.db && sh data sqlite "SELECT count(*) FROM orders"'
 saved=$(count app)
 at web sh -c 'fallocate -l "$(df --output=avail -B1 / | tail -n 1)" /filler; cat /dev/zero >>/filler' 2>/dev/null || :
 back_up web || :
 at web rm /filler
 expect $((saved + 1)) count app
-seen "an undeclared database was reported, and a full disk stopped no upload"
+seen "an undeclared database was reported, a corrupt file cost only its own path, and a full disk stopped no upload"
 
 # The clone keeps its timer and its key until the end.
 MACHINES+=(ghost)
@@ -246,20 +301,7 @@ grid 0 --env staging restore app $url/shop/_base --yes
 expect second cat "$B/staging/current/services/app/media/second"
 seen "staging shared the path, and took production's files only from their own directory"
 
-git init -q "$MESH"
-git -C "$MESH" add .
-git -C "$MESH" -c user.name=maria -c user.email=maria@example.com commit -qm 'Declare the mesh'
-git clone -q --bare "$MESH" "$B/origin"
-lose_machines() {
-  local name MACHINES=()
-  for name in atlas web; do
-    bare down $name
-    ssh-keygen -R "$(address $name)" -f "$HOME/.ssh/known_hosts" >/dev/null 2>&1
-  done
-  machines atlas web
-  rm -rf "$MESH"
-  git clone -q "$B/origin" "$MESH"
-}
+commit_mesh
 lose_machines
 grid 0 restore --all $url --yes
 says "$forged is skipped: the machine in its path has not written it"
@@ -271,7 +313,7 @@ seen "a fresh clone recovered every row, key and upload, past a forgery, a repla
 
 s3 "grid/$forged" -X DELETE
 lose_machines
-for key in $(keys store/); do s3 "grid/$key" -X DELETE; done
+lose_store
 grid 1 restore --all $url --yes
 says 'pass --force'
 grid 4 restore --all $url --yes --force
@@ -280,3 +322,11 @@ silent 'the secret unread'
 expect "$data" in_app 'sh -e data show'
 grid 0 status --probe --exit-code
 seen "without the store, --force brought the data back, and named the lost secret"
+
+in_app 'rm media/*'
+back_up web
+grid 1 restore app $url --yes
+says 'pass --force'
+grid 4 restore app $url --yes --force
+expect "$data" in_app 'sh -e data show'
+seen "an empty upload under the new store did not hide the files from before it"

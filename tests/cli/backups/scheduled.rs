@@ -124,3 +124,22 @@ fn a_restore_takes_the_newest_complete_backup_below_a_path() {
         .exits(0)
         .prints("manual");
 }
+
+#[test]
+fn a_machine_without_a_backup_does_not_get_the_files_of_another() {
+    let bench = with_data("");
+    bench.grid(&["backup", "--all", "backups"]).exits(0);
+    bench.grid(&["assign", "app", "m", "n"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(0);
+    write(&bench, "m", "second");
+    write(&bench, "n", "other");
+    let restore =
+        |flags: &[&str]| bench.grid(&[&["restore", "app", "backups", "--yes"], flags].concat());
+    restore(&[]).exits(1).prints("`--node m`");
+    restore(&["--node", "n"]).exits(1).prints("`--from m`");
+    restore(&["--node", "m"]).exits(0);
+    assert_data(&bench, "m", "first");
+    assert_data(&bench, "n", "other");
+    restore(&["--from", "m"]).exits(0);
+    assert_data(&bench, "n", "first");
+}

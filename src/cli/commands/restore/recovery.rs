@@ -22,7 +22,8 @@ use crate::ops::backup::directory::BackupDirectory;
 use crate::ops::data::{DataAccess, DataFailure};
 use crate::ops::push::Declaration;
 use crate::ops::restore::RestoredArchive;
-use crate::ops::restore::backups::{Backups, Chooser};
+use crate::ops::restore::backups::Backups;
+use crate::ops::restore::chooser::Chooser;
 use crate::ops::restore::recovery::Recovery;
 use crate::ops::restore::sequence::{Recovered, RecoveryFrontend, recover};
 use crate::ops::restore::timeline::History;
@@ -43,11 +44,18 @@ pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> 
     let (_, loaded) = context.load()?;
     let (storage, path) = backup_path::directory(&context.ui, path)?;
     context.share_sessions();
-    let backups = Backups::find(&storage, &path, &loaded, None).map_err(refusal)?;
+    let backups = Backups::find(&storage, &path, &loaded, false).map_err(refusal)?;
     let identity = context.identity()?;
     // A manual backup needs no store, and may have to replace a damaged one.
     let reading = backups.has_uploads().then(|| context.reading());
-    let reading = reading.transpose()?.filter(|reading| reading.has_store);
+    let reading = reading.transpose().map_err(|error| match &backups.manual {
+        Some(choice) if error.exit == Exit::Store => error.hint(format!(
+            "to recover without the uploads, run `grid restore --all {}`",
+            quoted(&choice.directory.path.to_string_lossy())
+        )),
+        _ => error,
+    });
+    let reading = reading?.filter(|reading| reading.has_store);
     let journal = reading
         .as_ref()
         .map(|one| source::read_journal(context, one, &backups));
@@ -74,10 +82,15 @@ pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> 
     let mut work = "pushes to every machine";
     if recovery.deploys_checkout() {
         context.work_from_whole_checkout();
-        work = "trusts archives that no store can verify, deploys this checkout to every machine";
+        work = "deploys this checkout to every machine";
     }
+    let trust = if recovery.is_unverified() {
+        "trusts archives that no store can verify, "
+    } else {
+        ""
+    };
     let statement = format!(
-        "this {work} of {}, and restores the missing data from {}",
+        "this {trust}{work} of {}, and restores the missing data from {}",
         loaded.mesh.name,
         recovery.path().display()
     );
@@ -191,7 +204,7 @@ fn conclude(
         let mut causes = push::causes(pushed);
         if recovery.incomplete_backup().is_none() && report.is_cut_short(pushed) {
             let path = quoted(&recovery.path().to_string_lossy());
-            let force = if recovery.deploys_checkout() {
+            let force = if recovery.is_unverified() {
                 " --force"
             } else {
                 ""

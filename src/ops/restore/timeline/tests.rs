@@ -19,7 +19,7 @@ fn version(time: i64, push: u64, boot: &str, (filled, empty): (&[&str], &[&str])
     let header = json!({
         "format": 1, "mesh": "shop", "service": "app", "kind": "files", "time": day(time),
         "entries": filled.iter().chain(empty).map(entry).collect::<Vec<_>>(),
-        "host": { "token": format!("{STORE}-1-{push}-{STORE}"), "boot": boot, "secrets": {} },
+        "host": { "token": format!("{STORE}-1-{push}-{STORE}"), "boot": boot, "secrets": {}, "omitted": [] },
     });
     Version {
         path: time.to_string().into(),
@@ -27,6 +27,7 @@ fn version(time: i64, push: u64, boot: &str, (filled, empty): (&[&str], &[&str])
         service: "app".parse().unwrap(),
         node: "atlas".parse().ok(),
         header: serde_json::from_value(header).unwrap(),
+        is_unverified: false,
     }
 }
 
@@ -125,10 +126,39 @@ fn each_emptied_entry_comes_from_its_last_version_with_content() {
         version(2, 1, "a", (&["db"], &["media/"])),
         version(1, 1, "a", (&["db", "gone/", "media/"], &[])),
     ];
+    let expected = [Some((3, 0)), Some((1, 2)), Some((3, 2))];
+    assert_eq!(sources(&versions), expected);
     let picks = pick(&versions, |_| true);
-    let picks = picks
-        .iter()
-        .map(|one| (one.version.time, one.index, one.is_final));
-    let expected = [(day(3), 0, true), (day(1), 2, true), (day(3), 2, false)];
-    assert_eq!(picks.collect::<Vec<_>>(), expected);
+    let are_final: Vec<_> = picks.iter().map(|one| one.is_final).collect();
+    assert_eq!(are_final, [true, true, false]);
+}
+
+/// The day and the position of each picked entry.
+fn sources(versions: &[Version]) -> Vec<Option<(i64, usize)>> {
+    let picks = pick(versions, |_| true).into_iter();
+    let source = |(version, index): (&Version, _)| (version.time.as_second() / 86_400, index);
+    picks.map(|one| one.source.map(source)).collect()
+}
+
+#[test]
+fn an_omitted_entry_comes_from_the_last_version_that_has_it() {
+    let mut newest = version(2, 1, "a", (&["db"], &["media/", "new/"]));
+    newest.header.host.as_mut().unwrap().omitted = newest.header.entries.split_off(1);
+    let versions = [newest, version(1, 1, "a", (&["db", "media/"], &[]))];
+    assert_eq!(sources(&versions), [Some((2, 0)), Some((1, 1)), None]);
+}
+
+#[test]
+fn only_a_forced_manual_backup_without_a_proof_beats_a_verified_upload() {
+    let remaining = |keeps_manual| {
+        let mut versions: Vec<_> = (1..=4).rev().map(|time| upload(time, 1, "a")).collect();
+        for index in [0, 1, 3] {
+            versions[index].is_unverified = true;
+        }
+        versions[1].node = None;
+        remove_unverified(&mut versions, keeps_manual);
+        versions.iter().map(|one| one.time).collect::<Vec<_>>()
+    };
+    assert_eq!(remaining(false), [day(2), day(1)]);
+    assert_eq!(remaining(true), [day(3), day(2), day(1)]);
 }
