@@ -150,7 +150,7 @@ if [ "${BED_VARIANT-}" = old-export ]; then
   at web sh -c "echo old >$root/current/services/notes/files/a"
   back_up web
   grid 0 backup --all $url
-  grid 0 move notes atlas
+  grid 0 move notes atlas --yes
   add_files later
   grid 0 push --behind
   at atlas sh -c "echo moved >$root/current/services/notes/files/a"
@@ -236,7 +236,7 @@ says 'the backup of db is incomplete: no service declares the database stray'
 expect $((saved + 1)) count db
 at atlas runuser -u postgres -- sh -c 'cd / && dropdb stray'
 in_app 'cp state.sqlite3 media/bad.db && yes | head -c 200 | dd of=media/bad.db bs=1 seek=4096 conv=notrunc status=none
-  sh data sqlite "INSERT INTO orders VALUES (1)"'
+  truncate -s 512 media/bad.db-journal && sh data sqlite "INSERT INTO orders VALUES (1)"'
 grid 4 run grid-backup web
 says 'media/bad.db is corrupt'
 grid 0 restore app $url --yes
