@@ -82,7 +82,10 @@ install_with_lean_npm() {
 	lean="" others=""
 	for package; do case $package in nodejs | npm) lean="$lean $package" ;; *) others="$others $package" ;; esac done
 	[ -z "$others" ] || download_and_install $others || return
-	true >$lean_npm_mark && sync $lean_npm_mark && download_and_install --no-install-recommends $lean
+	true >$lean_npm_mark && sync $lean_npm_mark && download_and_install --no-install-recommends $lean && return
+	# Another source may yet bring npm, with all that it needs.
+	dpkg-query --show npm >/dev/null 2>&1 || rm -f $lean_npm_mark
+	return 1
 }
 # apt waits only for the locks of dpkg, not for those on its lists and downloads. Sets $output.
 retry_while_locked() { # SUBJECT COMMAND...

@@ -100,17 +100,19 @@ impl Backups {
         !self.uploads.is_empty()
     }
 
-    /// Whether an upload shows a push that the store of `chooser` lacks.
+    /// Whether an upload shows a push after the manual backup, whose store `chooser` has.
     pub(super) fn shows_later_push(&self, chooser: Chooser<'_>) -> Result<bool> {
         let mut seen = BTreeSet::new();
-        let uploads = self.uploads.iter();
+        let exported = self.manual.as_ref().map(|one| one.directory.index.time);
+        let uploads = self.uploads.iter().filter(|one| Some(one.time) > exported);
         let newest = uploads.filter(|one| seen.insert((&one.service, &one.node)));
         let newest: Vec<_> = newest.map(candidate).collect();
         let versions = self.read_headers(chooser, &Vec::from_iter(&newest))?;
         let mut tokens = versions.iter().flatten().filter_map(Version::token);
-        Ok(chooser.history.state.is_some_and(|state| {
-            tokens.any(|one| one.store == state.id && (one.era, one.push) > (state.era, state.push))
-        }))
+        Ok(chooser
+            .history
+            .state
+            .is_some_and(|state| tokens.any(|one| one.store == state.id && one.push > state.push)))
     }
 
     pub(super) fn is_scheduled(&self, chooser: Chooser<'_>, name: &ServiceName) -> bool {
