@@ -129,14 +129,16 @@ fn an_older_store_starts_no_version_but_the_target() {
 }
 
 #[test]
-fn a_recovery_with_a_newer_checkout_starts_only_that_version() {
+fn a_recovery_leaves_a_newer_checkout_to_the_next_push() {
     slow!();
     let bench = deployed();
     bench.grid(&["backup", "--all", "safe"]).exits(0);
     upgrade(&bench, "v1", "v2");
     lose(&bench, &["m", "n", ".grid"]);
     bench.grid(&["restore", "--all", "safe", "--yes"]).exits(0);
-    assert_eq!(bench.read("log"), "migrate v2\nstart v2\n".repeat(2));
+    assert_eq!(bench.read("log"), "start v1\n".repeat(2));
+    bench.grid(&["push", "--all"]).exits(0);
+    assert_eq!(bench.read("log").matches("migrate v2").count(), 2);
 }
 
 #[test]

@@ -36,8 +36,8 @@ fn init_with_identity_from_try_explains_how_to_create_own() {
     kept   .gitignore (already exists)
     kept   schemas/mesh.schema.json (already exists)
     kept   your identity, [KEY], in [DIR]/mesh/../play/identity.txt (from $GRID_IDENTITY): only this identity can decrypt the store
-    ! next: add your machines to mesh.toml, then validate it with `grid check`
-    ! next: `grid status --probe` tests the connection to each machine; `grid push --all` deploys to all of them
+    ! next: add your machines to mesh.toml, then validate it with `grid check --mesh [DIR]/mesh/../play`
+    ! next: `grid status --probe --mesh [DIR]/mesh/../play` tests the connection to each machine; `grid push --all --mesh [DIR]/mesh/../play` deploys to all of them
     $ grid init
     kept   mesh.toml (already exists)
     kept   .gitignore (already exists)
