@@ -284,6 +284,8 @@ pub struct Applied {
     pub loaded: Vec<ServiceName>,
     /// Services that were applied, in order.
     pub applied: Vec<ServiceName>,
+    /// Services that have only started or stopped some processes.
+    pub scaled: Vec<ServiceName>,
     /// Repaired drift, one line each.
     pub mended: Vec<String>,
     /// Services that were removed.

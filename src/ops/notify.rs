@@ -41,7 +41,12 @@ impl Activity {
         match event {
             Event::Sent { applied, .. } | Event::Contacted { applied, .. } => {
                 self.has_news |= matches!(event, Event::Sent { .. }) || applied.has_mended();
-                let names = [&applied.applied, &applied.loaded, &applied.removed];
+                let names = [
+                    &applied.applied,
+                    &applied.scaled,
+                    &applied.loaded,
+                    &applied.removed,
+                ];
                 self.services.extend(names.into_iter().flatten().cloned());
             }
             Event::Failed { problem, .. } => {

@@ -149,6 +149,7 @@ pub(super) enum Message {
     Note(String),
     Loaded(ServiceName),
     Applied(ServiceName),
+    Scaled(ServiceName),
     Removed(ServiceName),
     Kept(ServiceName),
     /// The mode that a service's directory has kept.
@@ -276,6 +277,7 @@ pub(super) fn message(line: &str) -> Option<Message> {
         "note" => Message::Note(sanitize(rest)),
         "loaded" => Message::Loaded(service(rest)?),
         "applied" => Message::Applied(service(rest)?),
+        "scaled" => Message::Scaled(service(rest)?),
         "removed" => Message::Removed(service(rest)?),
         "kept" => Message::Kept(service(rest)?),
         "directory" => {

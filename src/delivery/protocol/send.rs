@@ -172,6 +172,7 @@ pub(in crate::delivery) fn send(
             Message::Note(line) => received.applied.notes.push(line),
             Message::Loaded(name) => received.applied.loaded.push(name),
             Message::Applied(name) => received.applied.applied.push(name),
+            Message::Scaled(name) => received.applied.scaled.push(name),
             Message::Removed(name) => received.applied.removed.push(name),
             Message::Kept(name) => {
                 received.kept.insert(name);

@@ -18,7 +18,7 @@
 #                             successful migration. The steps `output` and `journal` report processes (crashes.sh)
 #   out SERVICE LINE          Output of a command, wrapped so that it cannot forge a message
 #   settling                  An interrupted send is being completed or rolled back
-#   loaded, applied, removed, kept SERVICE
+#   loaded, applied, scaled, removed, kept SERVICE
 #                             Results. `kept` names a grant list that stays loaded after a failure
 #   directory SERVICE MODE    The mode that the service's directory has kept: `open` or `private`
 #   listener PORT             The firewall leaves this port open, because it had a listener before

@@ -62,7 +62,9 @@ scale_service() {
 	run_step apply "$releases/$new/commands/$svc/stop" $((svc_apply_timeout + stop_time)) "$workdir" || status=1
 	[ -z "$has_stamps" ] || ! locate_directory "$releases/$1" || record_added_output "$earlier"
 	[ $status = 0 ] || return 1
-	[ "$rolling_back" ] || { note_units started "$new" "$old" && note_units stopped "$old" "$new"; }
+	[ -z "$rolling_back" ] || return 0
+	report "scaled $svc"
+	note_units started "$new" "$old" && note_units stopped "$old" "$new"
 }
 # Adds the files of the starting units to the output of the first start. The other processes keep working meanwhile, so
 # this leaves out uploads, and the files that the application had written before, which have the stamps $1.
