@@ -30,6 +30,8 @@ else
 	hooks=$(inspect hooks) || hooks=some
 	pack
 fi
+# The receiver must sync the libraries before it switches, so the disk writes them during the rest of the build.
+sync -f . >/dev/null 2>&1 &
 [ "$hooks" != none ] || exit 0
 npm rebuild "$@" && exit
 # Only `npm ci` leaves out an optional library whose hook fails.
