@@ -15,6 +15,7 @@ mod mysql_admin;
 mod neighbours;
 mod overview;
 mod paths;
+mod records;
 mod recovery;
 mod restarts;
 mod runtimes;

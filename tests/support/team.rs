@@ -50,7 +50,7 @@ apply = ["sh", "-c", "cat name >>BENCH/applied"]
 "#;
 
 /// Keeps the units and sockets of the machines away from the host's.
-const CONFINEMENT: &str =
+pub const CONFINEMENT: &str =
     r#"mount -t tmpfs run /run && mount --bind "$0" /etc/systemd/system && exec "$@""#;
 
 pub struct Team {
