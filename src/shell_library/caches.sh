@@ -64,6 +64,8 @@ is_disposable() {
 	! is_upload "$1" || return 1
 	case /$1 in */tmp/* | */temp/* | */.npm/* | */log/* | */logs/* | */runtime/debug/*) return 0 ;; esac
 	case ${1##*/} in
+	# LevelDB and RocksDB keep their latest writes there.
+	00[0-9][0-9][0-9][0-9].log) return 1 ;;
 	*.log | *.log[.-]* | error_log | access_log | php_errorlog | nohup.out | .*_history) ;;
 	*.lock | *.lck | *.pid | *.sock | celerybeat-schedule*) ;;
 	core | core.[0-9]* | *.core | *.dmp | *.hprof | *.heapsnapshot | erl_crash.dump) ;;

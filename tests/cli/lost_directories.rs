@@ -287,6 +287,15 @@ fn names_that_only_resemble_them_stop_a_backup_and_a_version() {
 }
 
 #[test]
+fn the_log_of_leveldb_is_data() {
+    let bench = deployed();
+    write(&bench, &["level/000003.log", "daily/202701.log"]);
+    release(&bench, "2")
+        .exits(4)
+        .prints(r#"persist = ["level/"]"#);
+}
+
+#[test]
 fn a_backup_reviews_a_service_without_apply() {
     let bench = crate::support::one_service("files = [{ path = 'index.php', content = '' }]");
     push(&bench).exits(0);
@@ -503,6 +512,33 @@ fn uploads_beside_a_delivered_picture_are_carried_as_one_directory() {
         assert_eq!(paths.map(read), paths);
         assert_eq!(read("uploads/people/default.png"), "delivered");
     }
+}
+
+#[test]
+fn uploads_survive_a_return_to_the_directory_that_holds_them() {
+    let bench = deployed();
+    release(&bench, "2").exits(0);
+    let paths = ["uploads/a", "uploads/people/b"];
+    write(&bench, &paths);
+    for line in ["rollback app", "rollback app --to 2"] {
+        grid(&bench, line).exits(0);
+        let read = |path| bench.read(&format!("m/current/services/app/{path}"));
+        assert_eq!(paths.map(read), paths, "{line}");
+    }
+}
+
+#[test]
+fn uploads_survive_the_removal_and_return_of_the_same_release() {
+    let head = "mesh.name = 'shop'\nnodes.m = { courier = 'local', root = 'm' }\n";
+    let app = "services.app = { node = 'm', files = [{ path = '.', source = 'app/' }], apply = ['true'] }";
+    let bench = Bench::new(&format!("{head}{app}"));
+    release(&bench, "1").exits(0);
+    write(&bench, &["uploads/a"]);
+    for services in ["", app] {
+        bench.file("mesh.toml", &format!("{head}{services}"));
+        grid(&bench, "push --all --yes").exits(0);
+    }
+    assert_eq!(bench.read("m/current/services/app/uploads/a"), "uploads/a");
 }
 
 #[test]

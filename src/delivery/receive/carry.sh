@@ -49,7 +49,13 @@ is_common() {
 is_vacant() {
 	local top="$target"
 	case $new_directories in *"${tab}services/$svc/$path$nl"* | *"${tab}services/$svc/$path/"*) return 1 ;; esac
-	! is_live "$target" && is_directory "$target/$path" && each_child is_common "$path/"
+	! is_live "$target" && is_directory "$target/$path" && each_child is_common "$path/" && ! is_home_of_data
+}
+# A directory that returns may hold the adopted data itself, which has no other copy.
+is_home_of_data() {
+	local directory="$target" pinned
+	find_pinned
+	is_within "$pinned" "$path" || is_above "$pinned" "$path"
 }
 link_carried_path() {
 	! is_vacant || (enter "$target" "$path" && rm -rf -- "./$name") || return 1
