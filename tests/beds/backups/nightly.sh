@@ -170,11 +170,12 @@ if [ "${BED_VARIANT-}" = old-export ]; then
   exit
 fi
 
-# With /run/stall, the dump stops in its middle, with its locks.
+# With /run/stall, the dump of the job stops in its middle, with its locks.
 at atlas sh -ec 'program=$(echo /usr/lib/postgresql/*/bin/pg_dump) && mv "$program" "$program.real"
   cat >"$program" && chmod +x "$program"' <<'END'
 #!/bin/bash
 set -o pipefail
+grep -q grid-backup /proc/self/cgroup || exec "$0.real" "$@"
 "$0.real" "$@" | { head -c 20M; while [ -e /run/stall ]; do touch /dev/shm/stalled; sleep 0.2; done; cat; }
 END
 await_stall() { at atlas rm -f /dev/shm/stalled && within 60 at atlas test -e /dev/shm/stalled; }
