@@ -181,9 +181,21 @@ pub(crate) fn web_candidates<'a>(root: &Project, compose: &'a Compose) -> Vec<&'
     all.sort_by_key(|service| {
         let is_nested = context(service).is_some_and(|path| !path.is_empty());
         let kind = (service.is_local, is_nested, !may_serve(service));
-        (kind, !service.has_visitors(), service.command_line())
+        (
+            kind,
+            !has_visitors(service, compose),
+            service.command_line(),
+        )
     });
     all
+}
+
+/// Whether the service has a proxy's route, or a published port. Beside a proxy, such a port is likelier a tool's.
+pub(crate) fn has_visitors(service: &Service, compose: &Compose) -> bool {
+    let is_open = |it: &Service| it.is_published && !it.is_local;
+    let is_proxy = |it: &Service| it.name.has_match(PROXY) || file_name(&it.image).has_match(PROXY);
+    let mut open = compose.services.iter().filter(|it| is_open(it));
+    service.is_routed || (is_open(service) && !open.any(is_proxy))
 }
 
 /// The build of the service, or of another one with the same image.

@@ -9,7 +9,7 @@ use crate::init::pattern::Search as _;
 use crate::init::survey::Survey;
 use crate::init::variables::{
     Role, Variable, is_admin_password, is_confidential, is_of_other_host, is_site_address,
-    turns_off_protection,
+    turns_off_protection, turns_on_protection,
 };
 
 const CONSTANT_KEY: &str =
@@ -120,7 +120,8 @@ fn doubt(name: &str, variable: &Variable, source: &Source, domain: &str) -> Opti
         _ if stated.any(is_unsafe) => {
             return Some("the project's value turns off HTTPS or the login, so it is not copied");
         }
-        _ if variable.trial.is_some() && !name.has_match("(?:^|_)PORT$") => {
+        _ if variable.role == Role::Irrelevant && name.ends_with("PORT") => return None,
+        _ if variable.trial.is_some() => {
             return Some("only the name is taken from the example Compose file");
         }
         _ if variable.role == Role::Irrelevant => return None,
@@ -308,7 +309,10 @@ fn mode_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
 
 /// Whether code that grid cannot read may fall back to a public password for the administrator.
 fn may_have_default_login(name: &str, variable: &Variable) -> bool {
-    is_admin_password(name) && (!variable.is_read || variable.has_computed_fallback)
+    let is_option = |value: &str| value.has_match(r"(?i)\A(?:true|false|yes|no|on|off|\d{1,3})\z");
+    is_admin_password(name)
+        && (!variable.is_read || variable.has_computed_fallback)
+        && (is_confidential(name) || !variable.values().next().is_some_and(is_option))
 }
 
 /// A key that is in the code or the image is public, so it must be replaced.
@@ -351,7 +355,8 @@ fn plain_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
     let lacks_value = variable.is_required || (variable.is_read && variable.fallback.is_none());
     let is_safe = |value: &&String| !turns_off_protection(name, value);
     let stated = variable.production.as_ref().filter(is_safe);
-    if let Some(value) = stated.filter(is_portable) {
+    let protective = (variable.trial.as_ref()).filter(|value| turns_on_protection(name, value));
+    if let Some(value) = stated.or(protective).filter(is_portable) {
         Source::Text(value.clone())
     } else if variable.is_cleared {
         Source::Text(String::new())

@@ -73,7 +73,7 @@ fn ask_for_service(root: &Project, survey: &Survey, draft: &mut Draft) {
     }
     let names = listed(candidates.iter().map(|service| &service.name));
     let doubt = format!("several Compose services may be the web service ({names})");
-    let visited = candidates.iter().find(|service| service.has_visitors());
+    let visited = (candidates.iter()).find(|service| stack::has_visitors(service, &survey.compose));
     let guess = visited.or(candidates.first());
     let guess = guess.map(|service| service.name.as_str());
     draft.ask(Topic::WebService, guess, doubt);

@@ -11,7 +11,7 @@ pub(super) use self::role::{
     Role, binding_entry, is_admin_password, is_confidential, is_of_other_host, is_site_address,
     with_single_underscores,
 };
-pub(super) use self::switches::turns_off_protection;
+pub(super) use self::switches::{turns_off_protection, turns_on_protection};
 use super::formats::variable_reads::Fallback;
 use super::formats::{dotenv, variable_reads};
 use super::needs::database::Engine;
@@ -42,7 +42,7 @@ pub(crate) struct Variable {
     pub is_set_locally: bool,
     /// The value in the files for another host.
     pub production: Option<String>,
-    /// The value in an example Compose file. It tells the variable's role, and is no setting of production.
+    /// The value in an example Compose file. It tells the variable's role. Production gets it only if it protects.
     pub trial: Option<String>,
     /// The value of the Dockerfile's `ENV`.
     pub image: Option<String>,

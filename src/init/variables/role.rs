@@ -118,8 +118,11 @@ fn own_address(name: &str, value: &str) -> Role {
         || value.has_match(
             r"(?i)localhost|127\.0|example|your|my|domain|\.test\b|\.local\b|fly\.dev|herokuapp",
         );
-    let is_listen_address =
-        name.has_match("^(?:APP|SERVER|WEB)_HOST$") && value.has_match(r"^(?:localhost|[\d.:]*)$");
+    let is_listen_address = match name.capture("^(?:APP_)?([A-Z]+)_HOST$") {
+        Some("APP" | "SERVER" | "WEB") => value.has_match(r"^(?:localhost|[\d.:]*)$"),
+        Some("APPLICATION" | "BACKEND") => value.has_match(r"^(?:0\.0\.0\.0|::|127\.0\.0\.1)$"),
+        _ => false,
+    };
     if name == "ALLOWED_HOSTS" {
         Role::SiteHost
     } else if is_listen_address

@@ -303,6 +303,19 @@ fn the_only_service_with_a_published_port_is_the_default() {
 }
 
 #[test]
+fn a_tool_with_a_port_beside_a_proxy_is_not_the_default() {
+    require!("script");
+    let compose = "services:\n  front: { image: nginx, ports: ['80:80'] }\n  web: { build: ., expose: [80] }\n  \
+                   docs: { build: ., command: mkdocs serve, ports: ['81:81'] }";
+    let bench = project(&[
+        ("compose.yaml", compose),
+        ("Dockerfile", "FROM a\nEXPOSE 80\nCMD serve"),
+    ]);
+    let text = type_into(&bench, "", "\n\x04");
+    assert!(text.contains("domain? [web]"), "{text}");
+}
+
+#[test]
 fn an_answer_for_an_existing_draft_names_the_files_to_delete() {
     let files = [MANAGE, ("grid_helpers.py", "")];
     for (flag, value, expected) in [

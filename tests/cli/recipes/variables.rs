@@ -424,3 +424,61 @@ fn two_underscores_count_as_one_for_every_role() {
         ],
     );
 }
+
+#[test]
+fn a_nested_listen_address_is_not_the_domain() {
+    let compose = compose_with(
+        "{ APP_APPLICATION__HOST: 0.0.0.0, APP__SERVER__HOST: '::', APP_HOST: 0.0.0.0, APPLICATION_HOST: localhost }",
+    );
+    init(
+        &[IMAGE, ("compose.yaml", &compose)],
+        &[
+            "env.APP_APPLICATION__HOST = \"0.0.0.0\"",
+            "env.APP__SERVER__HOST = \"::\"",
+            "env.APP_HOST = \"0.0.0.0\"",
+            "env.APPLICATION_HOST = \"shop.example\"",
+        ],
+    );
+}
+
+#[test]
+fn a_switch_that_closes_a_way_in_is_copied() {
+    let compose = compose_with(
+        "{ AUTH_ALLOW_GUEST: 'false', SECURITY_REGISTERABLE: 'false', AUTH_PROXY_ENABLED: 0, \
+         DISABLE_DEFAULT_LOGIN: 'true', AUTH_MOCK: 'true' }",
+    );
+    init(
+        &[IMAGE, ("compose.yaml", &compose)],
+        &[
+            "env.AUTH_ALLOW_GUEST = \"false\"",
+            "env.SECURITY_REGISTERABLE = \"false\"",
+            "env.AUTH_PROXY_ENABLED = \"0\"",
+            "env.DISABLE_DEFAULT_LOGIN = \"true\"",
+            "!env.AUTH_MOCK",
+        ],
+    );
+}
+
+#[test]
+fn an_example_of_compose_keeps_the_login_and_names_a_port() {
+    let image = format!("{}\nENV AUTH_ENABLED=false", IMAGE.1);
+    let compose = compose_with("{ AUTH_ENABLED: 'true', SERVER_PORT: 80, PORT: 80 }");
+    init(
+        &[("Dockerfile", &image), ("compose.example.yml", &compose)],
+        &["env.AUTH_ENABLED = \"true\"", "review SERVER_PORT for"],
+    );
+}
+
+#[test]
+fn an_option_of_the_admin_password_is_no_secret() {
+    let compose =
+        compose_with("[ADMIN_PASSWORDLESS=false, ADMIN_PASSWORD_ROUNDS=12, ADMIN_PASSWORD=1]");
+    init(
+        &[IMAGE, ("compose.yaml", &compose)],
+        &[
+            "env.ADMIN_PASSWORDLESS = \"false\"",
+            "env.ADMIN_PASSWORD_ROUNDS = \"12\"",
+            "export ADMIN_PASSWORD before",
+        ],
+    );
+}

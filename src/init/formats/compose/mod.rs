@@ -235,11 +235,6 @@ impl Service {
                 && self.mounts.iter().any(|mount| mount.has_code(project)))
     }
 
-    /// Whether other hosts can reach the service, through a published port or a proxy's route.
-    pub fn has_visitors(&self) -> bool {
-        self.is_routed || (self.is_published && !self.is_local)
-    }
-
     /// The entries of `unresolved` that `text` refers to.
     pub fn unresolved_in(&self, text: &str) -> Vec<(&String, &bool)> {
         let names = text.captures(r"\$\{(\w+)\}").into_iter();
