@@ -110,7 +110,8 @@ fn set(kamal: &Kamal, name: &str, value: &Assignment, draft: &mut Draft) {
                 draft.task(format!("{name} names a host in Kamal's network: use 127.0.0.1, and add its port to `image.host_ports`"));
             }
             let is_key = is_confidential(name) && !text.has_match(r"(?i)\A(?:true|false|0|1|)\z");
-            if is_literal(text) && !is_key && !text.has_match(r"://[^/]*@|\x00") {
+            if is_literal(text) && !is_key && !text.has_match(r"://[^/]*@|(?i:password|pwd)=|\x00")
+            {
                 return draft.set(name, text);
             }
             name

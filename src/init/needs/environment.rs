@@ -344,7 +344,7 @@ fn plain_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
     };
     let is_portable = |value: &&String| {
         !variable.is_unresolved && !is_other_service(value)
-   && !value.has_match(r"\$[{A-Z]|://[^/]*@|://[\w-]+(?:[:/]|$)|localhost|127\.0\.0\.1|^dev(?:elopment)?$|[\w+]{32}|[\x00-\x1f]")
+   && !value.has_match(r"\$[{A-Z]|://[^/]*@|(?i:password|pwd)=|://[\w-]+(?:[:/]|$)|localhost|127\.0\.0\.1|^dev(?:elopment)?$|[\w+]{32}|[\x00-\x1f]")
     };
     // Switches in an example often enable aids for development.
     let is_harmless = |value: &&String| {

@@ -482,3 +482,18 @@ fn an_option_of_the_admin_password_is_no_secret() {
         ],
     );
 }
+
+#[test]
+fn a_connection_string_with_a_password_is_not_copied() {
+    let variable = "{ ConnectionStrings__Shop: 'Host=a.example;Password=hunter2' }";
+    let kamal = format!("service: shop\nservers: [192.0.2.1]\nenv: {{ clear: {variable} }}");
+    for (path, text) in [
+        ("compose.yaml", compose_with(variable)),
+        ("config/deploy.yml", kamal),
+    ] {
+        init(
+            &[IMAGE, (path, &text)],
+            &["ConnectionStrings__Shop", "!hunter2"],
+        );
+    }
+}
