@@ -37,7 +37,8 @@ WITH accounts AS (
     AND NOT (what = 'SELECT ON `mysql`.`proc`' AND former IN (SELECT name FROM _grid.marks WHERE type = 'routines'))
   UNION ALL
   SELECT heir, former, f.name, CONCAT('ALTER USER ', account, ' WITH ', f.name, ' ', f.value)
-  FROM heirs JOIN limits f ON f.login = former JOIN limits h ON h.login = heir AND h.name = f.name WHERE f.value <> 0 AND h.value = 0
+  -- A limit of -1 has blocked the former account.
+  FROM heirs JOIN limits f ON f.login = former JOIN limits h ON h.login = heir AND h.name = f.name WHERE f.value > 0 AND h.value = 0
   UNION ALL
   SELECT heir, former, 'the TLS requirement', CONCAT('ALTER USER ', account, ' REQUIRE ', CASE f.ssl_type
     WHEN 'ANY' THEN 'SSL' WHEN 'X509' THEN 'X509' ELSE CONCAT_WS(' AND ', IF(f.ssl_cipher = '', NULL, CONCAT('CIPHER ', QUOTE(f.ssl_cipher))),

@@ -24,7 +24,7 @@ FULL JOIN (SELECT rolname AS login, * FROM marked WHERE purpose = 'login') marke
 CREATE TEMP TABLE customized AS
 SELECT DISTINCT family FROM generations WHERE oid IN (
   SELECT setrole FROM pg_db_role_setting, unnest(setconfig) setting WHERE setdatabase = 0 OR setting NOT LIKE 'role=%'
-  UNION ALL SELECT oid FROM pg_roles WHERE rolconnlimit <> -1
+  UNION ALL SELECT oid FROM pg_roles WHERE rolconnlimit > 0
   UNION ALL SELECT objoid FROM pg_shseclabel
   UNION ALL SELECT refobjid FROM pg_shdepend WHERE deptype IN ('a', 'r'));
 

@@ -24,7 +24,8 @@ ORDER BY heir, setdatabase, name, position;
 CREATE TEMP VIEW lacking_attributes (heir, former, what, statement) AS
 (SELECT DISTINCT ON (heir) heir, former, 'the connection limit', format('ALTER ROLE %s CONNECTION LIMIT %s', heir, f.rolconnlimit)
 FROM heirs JOIN pg_roles f ON f.oid = former JOIN pg_roles h ON h.oid = heir
-WHERE f.rolconnlimit <> -1 AND h.rolconnlimit = -1 ORDER BY heir, position)
+-- A limit of 0 has blocked the former account.
+WHERE f.rolconnlimit > 0 AND h.rolconnlimit = -1 ORDER BY heir, position)
 UNION ALL
 (SELECT DISTINCT ON (heir, provider) heir, former, 'the security label for ' || provider,
   format('SECURITY LABEL FOR %I ON ROLE %s IS %L', provider, heir, label)

@@ -97,6 +97,14 @@ returns bed.shop.3 entry shop username
 returns 1 get shop first
 seen "revoked: the session ended; reissued with the data intact"
 
+if [ "$KIND" != redis ]; then
+  block_account bed.worker.1
+  grid 0 rotate db/worker
+  push
+  returns 1 get worker first
+  seen "a new account does not inherit the limit that blocked the old one"
+fi
+
 for damage in delete_account disable_account widen_account; do
   "$damage" bed.reports.1
   repairs

@@ -31,6 +31,8 @@ create_operator() {
 create_stranger() { admin "CREATE USER '$1' IDENTIFIED BY 'stranger'"; }
 stranger_logs_in() { "$SERVER/bin/mariadb" -u "$1" -pstranger -e 'SELECT 1'; }
 disable_account() { admin "ALTER USER '$1' IDENTIFIED BY 'changed' PASSWORD EXPIRE"; }
+# Only MariaDB has such a limit.
+block_account() { admin "ALTER USER '$1' WITH MAX_USER_CONNECTIONS /*M! -1 MAX_UPDATES_PER_HOUR */ 0"; }
 widen_account() { admin "GRANT CREATE, INSERT ON *.* TO '$1'"; }
 read_only() { admin "SET GLOBAL read_only = $1"; }
 half_loaded() { [ "$(admin "SHOW GRANTS FOR 'bed.late.1'" | wc -l)" = 1 ]; }

@@ -25,6 +25,7 @@ create_operator() { admin "CREATE USER operator CREATEROLE CREATEDB PASSWORD '$A
 create_stranger() { admin "CREATE USER \"$1\" PASSWORD 'stranger'"; }
 stranger_logs_in() { connect none "postgresql://$1:stranger@127.0.0.1:$PORT/postgres" 'SELECT 1'; }
 disable_account() { admin "ALTER ROLE \"$1\" NOLOGIN PASSWORD NULL"; }
+block_account() { admin "${MANAGED:+SET ROLE operator;} ALTER ROLE \"$1\" CONNECTION LIMIT 0"; }
 widen_account() { admin "${MANAGED:+SET ROLE operator;} GRANT \"grid.bed.db.shop.write\" TO \"$1\""; }
 read_only() { admin "ALTER SYSTEM SET default_transaction_read_only = $1; SELECT pg_reload_conf(), pg_sleep(0.2)" >/dev/null; }
 half_loaded() { [ "$(admin "SELECT datallowconn FROM pg_database WHERE datname = 'late'")" = f ]; }
