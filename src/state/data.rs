@@ -24,6 +24,9 @@ pub(crate) struct DataRecords {
     /// Whether `grid restore --all` has found a lost store or machine, and has yet to finish.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_recovering: bool,
+    /// Whether that command has imported this store from an export that lacks later pushes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_outdated_import: bool,
     /// The position of the last `grid backup --all` among the backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_order: Option<Timestamp>,

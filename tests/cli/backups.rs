@@ -17,6 +17,7 @@ mod scheduled;
 mod secrets;
 mod slow_buckets;
 mod snapshots;
+mod uploads;
 mod versions;
 mod volumes;
 
@@ -169,7 +170,7 @@ fn a_restore_leaves_out_a_path_or_machine_only_on_request() {
         .prints("has files from n");
     restore(&["--node", "m"])
         .exits(1)
-        .prints("does not persist that path");
+        .prints("does not persist that path; add it to `persist` and push");
     restore(&["--node", "m", "--only", "medium"])
         .exits(1)
         .prints("has no medium");

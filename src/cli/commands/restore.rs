@@ -69,7 +69,7 @@ pub struct Arguments {
     #[arg(long, value_name = "NAME")]
     only: Vec<String>,
     /// Load the databases next to the live ones, for the admin only. Replaces and stops nothing
-    #[arg(long, conflicts_with_all = ["all", "node", "from", "force"])]
+    #[arg(long, conflicts_with_all = ["all", "node", "from"])]
     beside: bool,
     /// Proceed although the restore cannot be rehearsed, the old data cannot be kept, or the store that could verify a
     /// scheduled backup is lost

@@ -240,7 +240,7 @@ impl Mapping<'_> {
         // A recovery has no --only, and meets this while an edit of `persist` waits.
         let (cause, edit) = if self.has_files() {
             let cause = format!("{name} does not persist that path");
-            (cause, "add it to `persist`, or ")
+            (cause, "add it to `persist` and push, or ")
         } else {
             (format!("{name} has no database for {consumers}"), "")
         };

@@ -87,6 +87,12 @@ impl BackupDirectory {
         parts.peek().is_some() && parts.all(|part| part.content != Content::Present)
     }
 
+    /// Whether the empty parts of `service` are no loss.
+    pub fn accepts_empty(&self, service: &ServiceName) -> bool {
+        self.parts()
+            .any(|part| part.service == *service && part.content == Content::Accepted)
+    }
+
     /// `earlier` has the newest backup first. `current_name` gives today's name of a service.
     pub fn emptied_parts(
         &self,

@@ -150,31 +150,44 @@ impl Backups {
 
     /// Chooses and verifies the newest complete data of `name`.
     pub fn choose(&self, chooser: Chooser<'_>, name: &ServiceName) -> Result<Chosen> {
-        let (mut candidates, mut notes) = (Vec::<Candidate>::new(), Vec::new());
-        if let Some(choice) = &self.manual {
-            let mut saved = choice.directory.index.services.iter();
-            if let Some(saved) = saved.rfind(|saved| chooser.current_name(saved) == *name) {
-                let (file, warnings) = manual::choose_archive(choice, saved)?;
-                candidates.push((file, choice.directory.index.time, saved.clone(), None));
-                notes = warnings;
-            }
-        }
-        if !self.is_scheduled(chooser, name) {
-            let missing = || format!("{} has no backup of {name}", self.place.display());
-            let (file, ..) = candidates
-                .pop()
-                .ok_or_else(|| DataError::Missing(missing()))?;
-            let archive = open_archive(&self.storage, &file, chooser.identity.clone())?;
-            return Ok(Chosen {
-                files: [(file, archive.header.time)].into(),
-                archive,
-                is_unverified: false,
-                notes,
+        let saved_in = |directory: &BackupDirectory| {
+            let mut saved = directory.index.services.iter();
+            saved
+                .rfind(|saved| chooser.current_name(saved) == *name)
+                .cloned()
+        };
+        if self.is_scheduled(chooser, name) {
+            let manual = self.complete_manual().filter_map(|one| {
+                let saved = saved_in(one)?;
+                Some((one.archive(&saved), one.index.time, saved, None))
             });
+            let uploads = self.uploads_of(chooser, name).map(candidate);
+            let mut candidates: Vec<_> = manual.chain(uploads).collect();
+            candidates.sort_by_key(|(_, time, ..)| std::cmp::Reverse(*time));
+            return self.choose_among(chooser, name, &candidates);
         }
-        candidates.extend(self.uploads_of(chooser, name).map(candidate));
-        candidates.sort_by_key(|(_, time, ..)| std::cmp::Reverse(*time));
-        self.choose_among(chooser, name, &candidates)
+        let manual = self.manual.as_ref();
+        let Some((choice, saved)) = manual.zip(manual.and_then(|one| saved_in(&one.directory)))
+        else {
+            let place = self.place.display();
+            return Err(DataError::Missing(format!(
+                "{place} has no backup of {name}"
+            )));
+        };
+        let (file, notes) = manual::choose_archive(choice, &saved)?;
+        let archive = open_archive(&self.storage, &file, chooser.identity.clone())?;
+        Ok(Chosen {
+            files: [(file, archive.header.time)].into(),
+            archive,
+            is_unverified: false,
+            notes,
+        })
+    }
+
+    fn complete_manual(&self) -> impl Iterator<Item = &BackupDirectory> {
+        let all = self.manual.iter();
+        all.flat_map(|one| [&one.directory].into_iter().chain(&one.earlier.backups))
+            .filter(|one| one.is_complete())
     }
 
     /// The machines whose files are restored. `None` stands for the one copy, on whichever machine it was.
@@ -306,6 +319,8 @@ impl Backups {
         let (storage, identity) = (&self.storage, chooser.identity);
         let read = |(index, candidate): (usize, &&Candidate)| {
             let (path, time, service, node) = (*candidate).clone();
+            let accepts_empty = (self.complete_manual())
+                .any(|one| path.starts_with(&one.path) && one.accepts_empty(&service));
             let version = match storage.read_header(&path, identity) {
                 Ok(header) => Ok(Ok(Version {
                     path,
@@ -314,6 +329,7 @@ impl Backups {
                     node,
                     header,
                     is_unverified: false,
+                    accepts_empty,
                 })),
                 Err(DataError::Io(cause)) => Err(DataError::file("read", &path)(cause)),
                 Err(cause) => Ok(Err(cause.to_string())),

@@ -86,6 +86,7 @@ impl Chooser<'_> {
             node: Some(upload.node),
             header: archive.header.clone(),
             is_unverified: false,
+            accepts_empty: false,
         };
         (self.verify(&mut version)).map_err(|cause| refusal(path, cause))?;
         self.require_trust(&version)

@@ -1,28 +1,21 @@
 //! A recovery from the machines' uploads, with no copy of the store or an outdated one.
 
+use super::sequence::update_records;
 use crate::compose::rules::data::{has_data, is_data_server, place_on};
 use crate::mesh::{Mesh, Service};
 use crate::state::data::LiveCopy;
-use crate::state::deployment::DeploymentUpdate;
-use crate::store::{Change, Store, StoreError};
+use crate::store::{Store, StoreError};
 
 /// Records a live copy of all declared data that has none, so that its services wait for it instead of starting empty.
 pub(super) fn expect_declared_data(mesh: &Mesh, store: &mut dyn Store) -> Result<(), StoreError> {
-    let mut records = store.load()?.deployments.data;
-    for service in mesh.services.values().filter(|service| has_data(service)) {
-        let copies = &mut records
-            .services
-            .entry(service.name.clone())
-            .or_default()
-            .copies;
-        let mut declared = declared_copies(mesh, service);
-        declared.retain(|new| copies.iter().all(|known| known.database != new.database));
-        copies.extend(declared);
-    }
-    store.commit(&[Change::Deployments(DeploymentUpdate {
-        data: Some(Box::new(records)),
-        ..DeploymentUpdate::default()
-    })])
+    update_records(store, |records| {
+        for service in mesh.services.values().filter(|service| has_data(service)) {
+            let data = records.services.entry(service.name.clone()).or_default();
+            let mut declared = declared_copies(mesh, service);
+            declared.retain(|new| data.copies.iter().all(|old| old.database != new.database));
+            data.copies.extend(declared);
+        }
+    })
 }
 
 fn declared_copies(mesh: &Mesh, service: &Service) -> Vec<LiveCopy> {

@@ -11,7 +11,6 @@ use jiff::Timestamp;
 
 use super::backups::{Backups, Chosen};
 use super::chooser::Chooser;
-use super::timeline::History;
 use super::{Restore, RestoredArchive};
 use crate::compose::rules::data::missing;
 use crate::data::archive::Archive;
@@ -24,7 +23,7 @@ use crate::ops::data::{DataAccess, DataFailure};
 use crate::ops::text::short_list;
 use crate::push::PushResult;
 use crate::state::data::CopyState;
-use crate::store::{Identity, State, Store};
+use crate::store::{Identity, Store};
 use crate::types::ServiceName;
 
 #[derive(Debug, Default)]
@@ -67,8 +66,8 @@ pub(crate) struct Recovery {
     pub failures: Vec<DataFailure>,
     /// Whether the store may have to come from the manual backup.
     imports_store: bool,
-    /// Whether the uploads show a push after that backup.
-    is_export_outdated: bool,
+    /// Whether the uploads show a push after that backup, or did so when an unfinished recovery imported it.
+    pub(super) is_export_outdated: bool,
     identity: Identity,
     is_forced: bool,
 }
@@ -77,7 +76,7 @@ impl Recovery {
     pub fn open(backups: Backups, chooser: Chooser<'_>) -> Result<Self> {
         let (identity, imports_store) = (chooser.identity, chooser.history.state.is_none());
         let manual = backups.manual.as_ref();
-        let mut exported = match manual.filter(|_| imports_store && backups.has_uploads()) {
+        let exported = match manual.filter(|_| imports_store && backups.has_uploads()) {
             Some(choice) => {
                 let file = choice.directory.store();
                 let (export, _) =
@@ -86,13 +85,21 @@ impl Recovery {
             }
             None => None,
         };
-        let is_export_outdated = exported.is_some()
-            && backups.shows_later_push(with_store(chooser, exported.as_ref()))?;
-        if let Some(state) = exported.as_mut().filter(|_| is_export_outdated) {
-            // The data may have moved since, so the checkout tells its machines.
+        let mut chooser = chooser;
+        chooser.history.state = chooser.history.state.or(exported.as_ref());
+        let state = chooser.history.state;
+        let is_export_outdated = state.is_some_and(|one| one.deployments.data.is_outdated_import)
+            || (exported.is_some() && backups.shows_later_push(chooser)?);
+        // The data may have moved since, so the checkout tells its machines.
+        let declared = state.filter(|_| is_export_outdated).map(|state| {
+            let (mut state, mut loaded) = (state.clone(), chooser.loaded.clone());
             state.deployments.data.services.clear();
+            loaded.use_declared();
+            (state, loaded)
+        });
+        if let Some((state, loaded)) = &declared {
+            (chooser.history.state, chooser.loaded) = (Some(state), loaded);
         }
-        let chooser = with_store(chooser, exported.as_ref());
         let (mut archives, mut failures) = (BTreeMap::new(), Vec::new());
         for name in backups.services(chooser) {
             match backups.choose(chooser, &name) {
@@ -223,14 +230,6 @@ impl Recovery {
         }
         Ok(())
     }
-}
-
-fn with_store<'a>(chooser: Chooser<'a>, exported: Option<&'a State>) -> Chooser<'a> {
-    let history = History {
-        state: chooser.history.state.or(exported),
-        ..chooser.history
-    };
-    Chooser { history, ..chooser }
 }
 
 fn failure_of(name: &ServiceName, cause: &DataError) -> DataFailure {

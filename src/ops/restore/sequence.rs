@@ -19,10 +19,13 @@ use crate::ops::push::{Declaration, Frontend, Purpose, PushRequest, Targets, run
 use crate::ops::store::Writing;
 use crate::push::problems::ProblemKind;
 use crate::push::{DeployOptions, PushResult, Verdict};
-use crate::state::data::CopyState;
+use crate::state::data::{CopyState, DataRecords};
 use crate::state::deployment::DeploymentUpdate;
 use crate::store::{Change, State, Store, StoreError};
 use crate::types::{Finding, ServiceName};
+
+/// A change to an imported store, under the lock of its import.
+pub(crate) type Amendment<'a> = &'a dyn Fn(&mut dyn Store) -> Result<(), StoreError>;
 
 pub(crate) trait RecoveryFrontend: Frontend {
     fn declaration(&self) -> Result<Declaration, Self::Error>;
@@ -32,6 +35,7 @@ pub(crate) trait RecoveryFrontend: Frontend {
         &mut self,
         backup: &BackupDirectory,
         wait: Duration,
+        amend: Amendment<'_>,
     ) -> Result<bool, Self::Error>;
 
     fn data_access<'a>(
@@ -84,12 +88,20 @@ pub(crate) fn recover<F: RecoveryFrontend>(
         run_push(frontend, declaration, &request, &prepare)
     };
     let is_imported = match recovery.exporting_backup() {
-        Some(backup) => frontend.import_store(backup, wait.unwrap_or_default())?,
+        Some(backup) => frontend.import_store(backup, wait.unwrap_or_default(), &|store| {
+            // A repeated command finds a store, and could no longer tell.
+            let is_outdated = recovery.is_export_outdated;
+            update_records(store, |records| records.is_outdated_import = is_outdated)
+        })?,
         None => false,
     };
     let (mut writing, pushed) = push_all(frontend, Purpose::Installation, BTreeSet::new())?;
     let is_found = is_imported || pushed.has_found_empty_machine;
-    let has_loss = track_loss(&mut writing.store, |was_found| was_found || is_found)?;
+    // A repeated command no longer finds the loss.
+    let has_loss = update_records(&mut writing.store, |records| {
+        records.is_recovering |= is_found;
+        records.is_recovering
+    })?;
     if !pushed.allows_restore() {
         return Ok(Recovered {
             writing,
@@ -121,7 +133,9 @@ pub(crate) fn recover<F: RecoveryFrontend>(
     }
     let (mut writing, pushed) = push_all(frontend, Purpose::Deploy, lost_queues)?;
     if pushed.verdict() == Verdict::Done {
-        track_loss(&mut writing.store, |_| false)?;
+        update_records(&mut writing.store, |records| {
+            (records.is_recovering, records.is_outdated_import) = (false, false);
+        })?;
     }
     Ok(Recovered {
         writing,
@@ -161,20 +175,19 @@ fn restore_data<F: RecoveryFrontend>(
     Ok(report)
 }
 
-/// Remembers a loss until its recovery ends, since a repeated command no longer finds the loss.
-/// Returns the result of `update`.
-fn track_loss(
+/// Commits the records, if `update` changes them.
+pub(super) fn update_records<T>(
     store: &mut dyn Store,
-    update: impl FnOnce(bool) -> bool,
-) -> Result<bool, StoreError> {
-    let mut records = store.load()?.deployments.data;
-    let is_recovering = update(records.is_recovering);
-    if is_recovering != records.is_recovering {
-        records.is_recovering = is_recovering;
+    update: impl FnOnce(&mut DataRecords) -> T,
+) -> Result<T, StoreError> {
+    let before = store.load()?.deployments.data;
+    let mut records = before.clone();
+    let result = update(&mut records);
+    if records != before {
         store.commit(&[Change::Deployments(DeploymentUpdate {
             data: Some(Box::new(records)),
             ..DeploymentUpdate::default()
         })])?;
     }
-    Ok(is_recovering)
+    Ok(result)
 }

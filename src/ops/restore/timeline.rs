@@ -37,6 +37,8 @@ pub(super) struct Version {
     pub header: Header,
     /// Whether only the lost store that it was made with could verify it.
     pub is_unverified: bool,
+    /// Whether its empty entries are no loss, as after `grid backup --accept-empty`.
+    pub accepts_empty: bool,
 }
 
 impl Version {
@@ -72,11 +74,12 @@ impl<'a> History<'a> {
             && header.entries.iter().all(is_own)
     }
 
-    /// Whether this store has no means to verify the archive, as after the loss of the one that it was made with.
+    /// Whether this store may lack the means to verify the archive, as after the loss of the one that it was made with.
+    /// An imported store has minted another secret if its export had none.
     pub(super) fn is_of_lost_store(self, version: &Version) -> bool {
         self.state.is_none_or(|state| {
             !state.provisions.secrets.contains_key(BACKUP_SECRET)
-                || version.token().is_none_or(|token| token.store != state.id)
+                || (version.token()).is_none_or(|one| one.store != state.id || one.era < state.era)
         })
     }
 
@@ -128,11 +131,16 @@ impl<'a> History<'a> {
 /// Removes and returns the versions whose host lacked a push that an earlier upload had. This needs no store.
 /// `versions` has the newest first.
 pub(super) fn remove_outdated(versions: &mut Vec<Version>) -> Vec<Version> {
-    let tokens: Vec<_> = versions.iter().map(Version::token).collect();
+    let token = |one: &Version| Some((one.token()?, one.is_unverified));
+    let tokens: Vec<_> = versions.iter().map(token).collect();
     let mut position = 0;
     let is_outdated = |version: &mut Version| {
         position += 1;
-        let mut earlier = tokens.iter().skip(position).flatten();
+        // A forged token must not hide verified uploads.
+        let earlier = tokens.iter().skip(position).flatten();
+        let mut earlier = earlier
+            .filter(|(_, is_unverified)| version.is_unverified || !is_unverified)
+            .map(|(token, _)| token);
         version.token().is_some_and(|own| {
             earlier.any(|one| one.store == own.store && (one.era, one.push) > (own.era, own.push))
         })
@@ -181,7 +189,7 @@ pub(super) struct Pick<'v> {
 }
 
 /// The selected entries of the newest version. One that is omitted or has become empty comes from the last version with
-/// content.
+/// content, unless a later one has accepted the loss.
 pub(super) fn pick(versions: &[Version], is_selected: impl Fn(&Entry) -> bool) -> Vec<Pick<'_>> {
     let Some(first) = versions.first() else {
         return Vec::new();
@@ -191,12 +199,10 @@ pub(super) fn pick(versions: &[Version], is_selected: impl Fn(&Entry) -> bool) -
             .iter()
             .filter(|one| one.header.kind == first.header.kind);
         alike.find_map(|version| {
-            let mut entries = version.header.entries.iter();
-            let fits = |entry: &Entry| entry.name == wanted.name && is_selected(entry);
-            Some((
-                version,
-                entries.position(|entry| fits(entry) && !entry.is_empty)?,
-            ))
+            let mut entries = version.header.entries.iter().enumerate();
+            let (index, entry) =
+                entries.find(|(_, entry)| entry.name == wanted.name && is_selected(entry))?;
+            (!entry.is_empty || version.accepts_empty).then_some((version, index, entry.is_empty))
         })
     };
     let saved = first.header.entries.iter().enumerate();
@@ -206,15 +212,17 @@ pub(super) fn pick(versions: &[Version], is_selected: impl Fn(&Entry) -> bool) -
         .chain(omitted.map(|entry| (entry, None)))
         .filter(|(entry, _)| is_selected(entry))
         .map(|(newest, own)| {
-            // In a manual backup, the operator has seen the loss, and an empty queue is none.
-            let is_lost = own.is_none() || (newest.is_empty && first.node.is_some());
-            let earlier = is_lost.then(|| last_content(newest)).flatten();
+            let is_lost = own.is_none() || newest.is_empty;
+            let last = is_lost.then(|| last_content(newest)).flatten();
+            let earlier = last
+                .filter(|(.., is_empty)| own.is_none() || !is_empty)
+                .map(|(version, index, _)| (version, index));
             Pick {
                 newest,
                 is_omitted: own.is_none(),
                 source: earlier.or(own),
                 is_earlier: earlier.is_some(),
-                is_final: !is_lost || earlier.is_some(),
+                is_final: !is_lost || last.is_some(),
             }
         });
     picks.collect()

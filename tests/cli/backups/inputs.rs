@@ -18,19 +18,20 @@ fn header(name: &str, kind: tar::EntryType, size: usize) -> Vec<u8> {
     header.as_bytes().to_vec()
 }
 
-fn member(name: &str, content: &[u8]) -> Vec<u8> {
+pub(super) fn member(name: &str, content: &[u8]) -> Vec<u8> {
     let mut bytes = header(name, tar::EntryType::Regular, content.len());
     bytes.extend(content);
     bytes.resize(bytes.len().next_multiple_of(512), 0);
     bytes
 }
 
-fn encrypt<W: Write>(bench: &Bench, output: W) -> age::stream::StreamWriter<W> {
+pub(super) fn identity(bench: &Bench) -> age::x25519::Identity {
     let text = bench.read("../config/grid/identity.txt");
-    let key = text
-        .lines()
-        .find_map(|line| line.parse::<age::x25519::Identity>().ok());
-    let recipient: &dyn age::Recipient = &key.unwrap().to_public();
+    text.lines().find_map(|line| line.parse().ok()).unwrap()
+}
+
+fn encrypt<W: Write>(bench: &Bench, output: W) -> age::stream::StreamWriter<W> {
+    let recipient: &dyn age::Recipient = &identity(bench).to_public();
     age::Encryptor::with_recipients([recipient].into_iter())
         .unwrap()
         .wrap_output(output)
@@ -120,11 +121,14 @@ fn only_databases_are_restored_beside_the_live_data() {
         .grid(&["restore", "app", "app.age", "--beside", "--yes"])
         .exits(2)
         .prints("--beside needs a PostgreSQL or MySQL provider, which app is not");
-    for arguments in [
-        ["restore", "--all", "backups", "--beside"].as_slice(),
-        &["restore", "app", "app.age", "--beside", "--force"],
-    ] {
-        bench.grid(arguments).exits(2).prints("cannot be used with");
-    }
+    // An unverified upload asks for --force.
+    bench
+        .grid(&["restore", "app", "app.age", "--beside", "--force"])
+        .exits(2)
+        .prints("--beside needs a PostgreSQL or MySQL provider");
+    bench
+        .grid(&["restore", "--all", "backups", "--beside"])
+        .exits(2)
+        .prints("cannot be used with");
     assert_data(&bench, "m", "first");
 }

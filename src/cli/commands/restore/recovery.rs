@@ -25,7 +25,7 @@ use crate::ops::restore::RestoredArchive;
 use crate::ops::restore::backups::Backups;
 use crate::ops::restore::chooser::Chooser;
 use crate::ops::restore::recovery::Recovery;
-use crate::ops::restore::sequence::{Recovered, RecoveryFrontend, recover};
+use crate::ops::restore::sequence::{Amendment, Recovered, RecoveryFrontend, recover};
 use crate::ops::restore::timeline::History;
 use crate::ops::store::Basis;
 use crate::ops::store::import::Import;
@@ -126,9 +126,10 @@ impl RecoveryFrontend for Terminal<'_> {
         &mut self,
         backup: &BackupDirectory,
         wait: Duration,
+        amend: Amendment<'_>,
     ) -> Result<bool, CommandError> {
         let folder = self.context.folder()?;
-        import_store(self.context, &folder, backup, wait)
+        import_store(self.context, &folder, backup, wait, amend)
     }
 
     fn data_access<'a>(
@@ -155,6 +156,7 @@ fn import_store(
     folder: &Utf8Path,
     backup: &BackupDirectory,
     wait: Duration,
+    amend: Amendment<'_>,
 ) -> Result<bool, CommandError> {
     let (identity, location) = (context.identity()?, context.location(folder)?);
     let file = backup.store();
@@ -180,6 +182,7 @@ fn import_store(
         return Err(CommandError::from(StoreError::Exists { path }).hint(hint));
     }
     import.apply(&mut store, &comparison)?;
+    amend(&mut store)?;
     context.journal(&mut store)?;
     context.ui.chat(&Line::of(format!(
         "imported {} into {location}",

@@ -28,6 +28,7 @@ fn version(time: i64, push: u64, boot: &str, (filled, empty): (&[&str], &[&str])
         node: "atlas".parse().ok(),
         header: serde_json::from_value(header).unwrap(),
         is_unverified: false,
+        accepts_empty: false,
     }
 }
 
@@ -102,6 +103,13 @@ fn without_a_store_an_earlier_upload_shows_the_replaced_host() {
         (times(&removed), times(&versions)),
         (vec![day(4)], vec![day(3), day(2)])
     );
+}
+
+#[test]
+fn an_unverified_upload_outdates_no_verified_one() {
+    let mut versions = vec![upload(2, 3, "a"), upload(1, 99, "a")];
+    versions[1].is_unverified = true;
+    assert!(remove_outdated(&mut versions).is_empty());
 }
 
 #[test]
