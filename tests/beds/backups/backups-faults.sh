@@ -103,12 +103,18 @@ grid 6 status --exit-code
 says 'writers of db are shut out on db2'
 is_refused shop || fail "a writer logged in during the restore"
 start_sshd db2
+mv "$B/route" "$B/route.working"
+echo 'exit 1' >"$B/route"
+grid 4 push --all
+[ -e "$B/machines/db2/.transfer.db" ] || fail "a failed undo let the backup job in"
+mv "$B/route.working" "$B/route"
 # With enough room, the disk check on a remote server lets the load finish.
 [ "$KIND" = mysql ] || cp "$B/route.remote" "$B/route"
 grid 0 restore db "$B/large.age" --yes
 has_total shop 2
 expect 60000 as shop 'SELECT count(*) FROM ballast'
-seen "the phase outlasted an unreachable machine, and the next restore succeeded"
+[ ! -e "$B/machines/db2/.transfer.db" ] || fail "a finished restore keeps the backup job out"
+seen "the phase outlasted an unreachable machine and a failed undo, and the next restore succeeded"
 
 # The dump exceeds every buffer on its way, even if it is compressed.
 as shop "DROP TABLE ballast; CREATE TABLE ballast (filler text);
