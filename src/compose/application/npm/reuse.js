@@ -1,12 +1,14 @@
 // Answers reuse.sh, on whichever Node the machine has. After any failure, npm installs as usual.
-//   key NPM WORD...   prints a digest of the inputs of the installation, unless they are not all known
-//   hooks             prints "none" if no installed library has an install hook
+//   key NPM WORD...     prints a digest of the inputs of the installation, unless they are not all known
+//   hooks NPM WORD...   prints "none" if no installed library has an install hook, and fails if a library is missing
 const fs = require("fs");
 const path = require("path");
 const [question, npm, ...words] = process.argv.slice(1);
 const read = (file) => (fs.existsSync(file) ? fs.readFileSync(file, "utf8") : "");
 const lock = read("npm-shrinkwrap.json") || read("package-lock.json");
-const libraries = Object.entries(JSON.parse(lock).packages).filter(([place]) => place);
+const { packages } = JSON.parse(lock);
+const libraries = Object.entries(packages).filter(([place]) => place);
+const npmDirectory = path.resolve(fs.realpathSync(npm), "../..");
 
 function isDeterminedByLock() {
   const { scripts, workspaces } = JSON.parse(read("package.json"));
@@ -18,7 +20,7 @@ function isDeterminedByLock() {
 }
 
 // The files and variables from which npm takes its settings. A file can name further ones.
-function settings(npmDirectory) {
+function settings() {
   const { env } = process;
   const names = new Set(Object.keys(env).filter((name) => /^(npm_config_|NODE_ENV$|PREFIX$)/i.test(name)));
   const files = new Set([".npmrc", `${env.HOME}/.npmrc`, "/etc/npmrc", `${npmDirectory}/npmrc`]);
@@ -39,13 +41,29 @@ function settings(npmDirectory) {
   return [texts, [...names].sort().map((name) => [name, env[name]])];
 }
 
+// npm succeeds without an optional library whose download fails, such as the binary of a bundler.
+function lacksOptionalLibrary() {
+  const options = JSON.stringify([words, settings()]);
+  if (/omit\W+optional/i.test(options) && !/include\W+optional/i.test(options)) return false;
+  const system = { os: process.platform, cpu: process.arch, libc: fs.existsSync("/etc/alpine-release") ? "musl" : "glibc" };
+  const allows = (list, value) => list.includes(value) || list.every((one) => one.startsWith("!") && one !== `!${value}`);
+  const fits = (library) => Object.entries(system).every(([field, value]) => allows([].concat(library[field] || []), value));
+  const isMissing = (from, name) => {
+    const place = path.join(from, "node_modules", name);
+    if (packages[place]) return fits(packages[place]) && !fs.existsSync(place);
+    return from !== "." && isMissing(path.dirname(from), name);
+  };
+  return Object.entries(packages).some(([place, { optionalDependencies = {} }]) =>
+    fs.existsSync(place || ".") && Object.keys(optionalDependencies).some((name) => isMissing(place || ".", name)));
+}
+
 if (question === "hooks") {
   const hasHook = ([place, library]) => fs.existsSync(library.hasInstallScript ? place : `${place}/binding.gyp`);
   console.log(libraries.some(hasHook) ? "some" : "none");
+  if (lacksOptionalLibrary()) process.exitCode = 1;
 } else if (isDeterminedByLock()) {
-  const npmDirectory = path.resolve(fs.realpathSync(npm), "../..");
   const system = [process.version, process.arch, process.execPath, read("/etc/os-release")];
-  const installer = [npmDirectory, read(`${npmDirectory}/package.json`), words, settings(npmDirectory)];
+  const installer = [npmDirectory, read(`${npmDirectory}/package.json`), words, settings()];
   const inputs = JSON.stringify([read("package.json"), lock, system, installer]);
   console.log(require("crypto").createHash("sha256").update(inputs).digest("hex"));
 } else {

@@ -27,8 +27,7 @@ if unpack; then
 	echo "reusing the libraries of an earlier build"
 else
 	npm ci --ignore-scripts "$@" || exit
-	hooks=$(inspect hooks) || hooks=some
-	pack
+	hooks=$(inspect hooks "$(command -v npm)" "$@") && pack
 fi
 # The receiver must sync the libraries before it switches, so the disk writes them during the rest of the build.
 sync -f . >/dev/null 2>&1 &
