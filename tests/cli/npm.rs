@@ -158,6 +158,43 @@ fn the_hooks_of_libraries_run_in_each_build() {
 }
 
 #[test]
+fn libraries_are_not_reused_after_the_download_of_an_optional_one_has_failed() {
+    require!("npm", "openssl");
+    let mut project = Project::new("true");
+    let fields = |os| json!({ "version": "1.0.0", "os": [os] });
+    project.add("optionalDependencies", "foreign", fields("darwin"));
+    project.shell("cp -r cache incomplete");
+    project.add("optionalDependencies", "binary", fields("linux"));
+    project.shell("mv cache complete; mv incomplete cache");
+    assert_eq!(project.push(), "ci");
+    project.shell("rm -r cache; mv complete cache");
+    project.expect("ci");
+    assert_eq!(project.push(), "");
+}
+
+#[test]
+fn a_project_that_installs_from_another_lock_file_gets_the_compiler() {
+    require!("npm");
+    let project = Project::new("true");
+    let inspector = include_str!("../../src/compose/application/npm/tools.js");
+    project.bench.file("tools.js", inspector);
+    project
+        .bench
+        .file("app/package-lock.json", r#"{ "packages": {} }"#);
+    let tools = |build: &str| {
+        let package = json!({ "scripts": { "build": build } });
+        project.bench.file("app/package.json", &package.to_string());
+        project.shell("node -e \"$(cat tools.js)\" app")
+    };
+    for build in ["cd web && npm ci", "npm --prefix web ci"] {
+        assert_eq!(tools(build), "some\n", "{build}");
+    }
+    assert_eq!(tools("npm run clean && playwright install"), "none\n");
+    project.bench.file("app/pnpm-lock.yaml", "");
+    assert_eq!(tools("tsc"), "some\n");
+}
+
+#[test]
 fn each_other_input_and_a_damaged_archive_install_again() {
     slow!();
     require!("npm", "openssl");

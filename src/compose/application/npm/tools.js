@@ -9,7 +9,8 @@ const lock = parse(fs.existsSync("npm-shrinkwrap.json") ? "npm-shrinkwrap.json" 
 const COMPILE_NOTHING = `@nestjs/core @parcel/watcher @prisma/client @prisma/engines @scarf/scarf @sentry/cli @swc/core
   @tailwindcss/oxide core-js core-js-pure cypress es5-ext esbuild msw prisma protobufjs unrs-resolver vue-demi`.split(/\s+/);
 // These tools, or a script or another project that may use them.
-const TOOL_CALL = /\b(git|c?make|g?cc|gyp|patch|perl|xz|bzip2|(ba)?sh|python3?|cargo|go|yarn|pnpm|npm (i|ci|install|rebuild))\b|[cg]\+\+/;
+const TOOL_CALL = /\b(git|c?make|g?cc|gyp|patch|perl|xz|bzip2|(ba)?sh|python3?|cargo|go|yarn|pnpm)\b|[cg]\+\+/;
+const INSTALLATION = /\bnpm( [^&;|]*)? (i|ci|(clean-)?install|rebuild)\b/;
 
 function needsTools([place, library]) {
   const name = place.replace(/.*node_modules\//, "");
@@ -21,5 +22,7 @@ function needsTools([place, library]) {
 
 const libraries = Object.entries(lock.packages).filter(([place]) => place);
 const scripts = Object.values(parse("package.json").scripts || {});
-const isPlain = !fs.existsSync("binding.gyp") && !libraries.some(needsTools) && !scripts.some((line) => TOOL_CALL.test(line));
+const callsTool = (line) => TOOL_CALL.test(line) || INSTALLATION.test(line);
+// Beside another manager's lock file, npm's may be outdated.
+const isPlain = !["binding.gyp", "pnpm-lock.yaml", "yarn.lock"].some(fs.existsSync) && !libraries.some(needsTools) && !scripts.some(callsTool);
 console.log(isPlain ? "none" : "some");
