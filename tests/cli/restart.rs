@@ -130,3 +130,27 @@ fn a_restart_and_a_rollback_check_only_their_own_service_in_one_send() {
         bench.grid(&[command, "app"]).exits(4);
     }
 }
+
+#[test]
+fn a_restart_and_a_rollback_repair_an_account_whose_login_they_cannot_test() {
+    let bench = one_service("");
+    let accounts = bench.path("accounts").display().to_string();
+    let services = format!(
+        "consumes = ['db']\napply = ['true']\nfiles = [{{ path = 'version', content = '1' }}]\n\
+         [services.db]\nnode = 'm'\nprovides = {{ kind = 'custom', host = '127.0.0.1', port = 1, template = 'list.j2', \
+         load = ['sh', '-c', 'cat >{accounts}'], check = ['cmp', '-', '{accounts}'] }}\n"
+    );
+    bench.file("mesh.toml", &(bench.read("mesh.toml") + &services));
+    bench.file(
+        "list.j2",
+        "{% for one in accounts %}{{ one.username }}{% endfor %}",
+    );
+    bench.grid(&["push", "m"]).exits(0);
+    bench.edit("content = '1'", "content = '2'");
+    bench.grid(&["push", "m"]).exits(0);
+    for command in ["restart", "rollback"] {
+        bench.file("accounts", "");
+        bench.grid(&[command, "app"]).exits(0);
+        assert_eq!(bench.read("accounts"), "shop.app.1", "{command}");
+    }
+}

@@ -19,7 +19,7 @@ use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::state::health::BindingId;
 use crate::store::StoreError;
-use crate::types::{Finding, FindingKind, ServiceName};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 pub(super) const TEST_LOGIN: ActionKind = ActionKind {
     name: "test-login",
@@ -72,6 +72,15 @@ impl Planner<'_> {
         let tested = step.held.iter().map(|held| &held.id).chain(&step.passed);
         step.retests = self.retests(world, &tested.collect());
         (!due.is_empty() || !step.obsolete.is_empty() || !step.retests.is_empty()).then_some(step)
+    }
+
+    /// Whether a service that the push concerns uses `provider` on `node`, with a login that the push cannot test.
+    pub fn has_untested_login(&self, node: &NodeName, provider: &ServiceName) -> bool {
+        held_on(self.world(), node).iter().any(|id| {
+            id.provider == *provider
+                && self.inputs.deploy.scope.concerns(&id.consumer)
+                && !is_testable(self.mesh, id)
+        })
     }
 
     fn unproven_in_scope(&self) -> BTreeSet<BindingId> {

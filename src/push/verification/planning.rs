@@ -1,6 +1,6 @@
 //! Plans the verification of named machines. A send verifies all files but checks only the services that changed, so a
 //! machine is left out only if this push's sends covered everything. For a restart or a rollback, they need only cover
-//! its own services.
+//! its own services, and those of their providers whose logins cannot be tested.
 //!
 //! Providers come first, so that a consumer is not reapplied just because its provider lost its grant list. A repair may
 //! run `apply`, so the machines of a service with `rollout` are verified in its waves.
@@ -100,8 +100,9 @@ impl Planner<'_> {
         let scope = &self.inputs.deploy.scope;
         let left = self.progress.verification.unverified.get(node);
         let machine = self.state.fleet.get(node);
+        let is_needed = |name| scope.concerns(name) || self.has_untested_login(node, name);
         scope.has_subjects()
-            && left.is_some_and(|left| !left.iter().any(|name| scope.concerns(name)))
+            && left.is_some_and(|left| !left.iter().any(is_needed))
             && machine.is_some_and(|machine| machine.unwell.is_no())
     }
 }
