@@ -363,15 +363,29 @@ fn with_three_workers(keys_of_last: &str) -> Bench {
 }
 
 #[test]
-fn rollouts_go_together_once_a_service_has_succeeded_with_their_source() {
+fn as_many_rollouts_go_together_as_have_succeeded_with_their_source() {
     for (keys_of_last, expected) in [
-        ("", &["web1", "web2", "x y z"][..]),
+        ("", &["web1", "web2", "x", "y z"][..]),
         ("migrate = ['true']", &["web1", "web2", "z", "x y"]),
     ] {
         let bench = with_three_workers(keys_of_last);
         let seen = bench.grid(&["push", "--behind", "--json"]).exits(0);
         assert_eq!(rounds(&seen), expected);
     }
+}
+
+#[test]
+fn one_success_sends_a_faulty_version_to_only_one_more_service() {
+    let bench = with_three_workers("");
+    for name in ["x", "y", "z"] {
+        bench.file(&format!("broken-{name}"), "");
+    }
+    let seen = bench.grid(&["push", "--behind", "--json"]).exits(4);
+    assert!(
+        rounds(&seen)
+            .iter()
+            .all(|round| !round.contains(['y', 'z']))
+    );
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Rule 7, leaders: holds a service at its version until the version of another service has succeeded.
 //!
 //! A service is held while one that it `follows` is unfinished, halted or rolled back. It is also held while its target
-//! shares a changed source or template with such a version. Once a service has succeeded with that change, the rollouts
-//! of the others wait only for a migration or a failure.
+//! shares a changed source or template with such a version. As many rollouts go together as services have succeeded
+//! with that change, unless a migration or a failure holds them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -243,7 +243,7 @@ struct Sharer {
     position: usize,
     /// The paths of those that are new to it too.
     new_paths: BTreeSet<Utf8PathBuf>,
-    /// Whether other members have succeeded with all of these.
+    /// Whether enough other members have succeeded with all of these for it to go beside the leader.
     is_proven: bool,
 }
 
@@ -257,10 +257,16 @@ fn find_sharers(world: &World<'_>, members: &[Member<'_>], changed: &Inputs<'_>)
             found.push((position, &common - &stable));
         }
     }
-    let sharer = |(position, new): (usize, Inputs<'_>)| Sharer {
-        position,
-        new_paths: new.iter().map(|(_, path)| path.to_path_buf()).collect(),
-        is_proven: new.is_subset(&proven),
+    // One success proves little, since that service may run none of the code. So the number of rollouts only doubles.
+    let succeeded = found.iter().filter(|(_, new)| new.is_empty()).count();
+    let mut pending = 0;
+    let sharer = |(position, new): (usize, Inputs<'_>)| {
+        pending += usize::from(!new.is_empty());
+        Sharer {
+            position,
+            new_paths: new.iter().map(|(_, path)| path.to_path_buf()).collect(),
+            is_proven: pending <= succeeded && new.is_subset(&proven),
+        }
     };
     found.into_iter().map(sharer).collect()
 }
