@@ -270,7 +270,10 @@ fn a_follower_returns_to_its_version_at_the_target_push_until_the_rollback_ends(
     assert_eq!(builds(&bench), "11 11");
 
     bench.edit("content = \"a\"", "content = \"b\"");
-    assert_prints(push(&bench), 0, "the rollback of worker to push 1 ends");
+    assert_prints(push(&bench), 4, "grid rollback web --end");
+    assert_eq!(builds(&bench), "11 11");
+    bench.grid(&["rollback", "web", "--end"]).exits(0);
+    push(&bench).exits(0);
     assert_eq!(builds(&bench), "33 44");
 }
 
