@@ -96,7 +96,9 @@ impl Reading {
         reading.to_be_taken_out.clone_from(&access.removed);
         reading.sealed_for = store.to_be_sealed_for(&access.allowed(declared));
         // As in a push, or a rolled-back service would seem to be behind. A damaged record stops only its readers.
-        if let Ok(record) = Record::load(&reading.state)
+        // Without a deployment, no earlier version is composed, and decoding the record would be wasted.
+        if !reading.state.deployments.services.is_empty()
+            && let Ok(record) = Record::load(&reading.state)
             && let Some(mesh) = record.with_earlier_counts(&reading.loaded.mesh)
         {
             reading.loaded.mesh = mesh;
