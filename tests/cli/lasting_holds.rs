@@ -163,6 +163,75 @@ fn a_rolled_back_service_can_leave_its_machine() {
     assert_eq!(files, ["v1", "uploaded"]);
 }
 
+/// Pushes a rename of `app`, which must wait for `remedy` and then take the uploads along.
+fn assert_rename_waits(team: &Team, remedy: &str) {
+    let before = running(team);
+    team.edit("[services.app]", "[services.shop]\nrenamed_from = 'app'");
+    team.edit("follows = 'app'", "follows = 'shop'");
+    team.git(CI, "commit -am renamed");
+    for _ in 0..2 {
+        team.push().exits(4).prints(remedy);
+        assert_eq!(team.machines_of("shop"), [""; 0]);
+        assert_eq!(running(team), before);
+    }
+    team.grid(CI, "status").prints(remedy);
+
+    team.grid(CI, remedy.strip_prefix("grid ").unwrap());
+    team.grid(CI, "move shop --yes").exits(0);
+    assert_eq!(team.machines_of("app"), [""; 0]);
+    let files = ["shop/code", "shop/uploads/photo"].map(|path| team.read("a", path));
+    assert_eq!(files, ["v2", "uploaded"]);
+    assert_eq!(team.read("b", "worker/code"), "v2");
+}
+
+#[test]
+fn a_rename_waits_for_the_end_of_a_rollback() {
+    require!("git");
+    assert_rename_waits(&rolled_back(), END);
+}
+
+#[test]
+fn a_rename_waits_for_a_hotfix() {
+    require!("git");
+    assert_rename_waits(&with_hotfix(), "grid push --behind --older");
+}
+
+#[test]
+fn a_rename_without_its_key_does_not_start_beside_a_hotfix() {
+    require!("git");
+    let team = with_hotfix();
+    team.edit("[services.app]", "[services.shop]");
+    team.edit("follows = 'app'", "follows = 'shop'");
+    team.git(CI, "commit -am renamed");
+    for line in ["push --behind", "push --behind --older"] {
+        team.grid(CI, line).exits(4);
+        assert_eq!(team.machines_of("shop"), [""; 0], "{line}");
+        assert_eq!(team.read("a", "app/code"), "hotfix", "{line}");
+    }
+}
+
+#[test]
+fn the_former_name_does_not_start_beside_an_uncommitted_rename() {
+    require!("git");
+    let team = deploy(Team::new());
+    let renamed = "[services.shop]\nrenamed_from = 'app'";
+    team.edit_in(LAPTOP, "[services.app]", renamed);
+    team.edit_in(LAPTOP, "follows = 'app'", "follows = 'shop'");
+    team.grid(LAPTOP, "move shop --yes").exits(0);
+    let photo = "machines/a/current/services/shop/uploads/photo";
+    team.bench.file(photo, "later");
+
+    merge(&team, "side", "v2");
+    team.push().exits(4).prints("--older");
+    assert_eq!(team.machines_of("app"), [""; 0]);
+    assert_eq!(team.read("a", "side/code"), "v2");
+
+    team.grid(CI, "push --behind --older").exits(4);
+    team.grid(CI, "move app --yes").exits(0);
+    assert_eq!(team.machines_of("shop"), [""; 0]);
+    assert_eq!(team.read("a", "app/uploads/photo"), "later");
+}
+
 #[test]
 fn a_push_in_a_terminal_offers_to_end_a_rollback() {
     require!("git", "python3");

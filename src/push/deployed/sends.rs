@@ -21,6 +21,21 @@ impl Run<'_> {
             let uncommitted = uncommitted.collect();
             let (deployed, sources) = (&mut self.state.record.deployed, inputs.sources.as_ref());
             propose(deployed, (inputs.mesh, sources), uncommitted, push);
+            self.discard_hotfixes_of_removed();
+        }
+    }
+
+    /// A removed service gets no new entry, and its hotfix would still stop the `grid move` that follows `--older`.
+    fn discard_hotfixes_of_removed(&mut self) {
+        let (mesh, deploy) = (self.inputs.mesh, &self.inputs.deploy);
+        for (name, slot) in &mut self.state.record.deployed.services {
+            if let Some(entry) = &mut slot.deployed
+                && !deploy.works_from_record()
+                && !deploy.working_copy.current.contains_key(name)
+                && !mesh.services.contains_key(name)
+            {
+                entry.uncommitted = None;
+            }
         }
     }
 

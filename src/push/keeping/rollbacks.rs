@@ -3,7 +3,7 @@
 use super::refusals::{Effect, Refusal};
 use crate::compose::rules::rollouts::missing_provider;
 use crate::compose::{Composer, reads_removed_secret};
-use crate::mesh::Mesh;
+use crate::mesh::{Mesh, Service};
 use crate::push::stored_state::StoredState;
 use crate::state::deployment::Deployment;
 use crate::store::State;
@@ -51,12 +51,45 @@ fn refusals_in_push(composer: &Composer, mesh: &Mesh, state: &State, push: u64) 
             } else {
                 String::new()
             },
-            remedy: format!(
-                "once the fault is fixed, run `grid rollback {rolled_back} --end` and push again"
-            ),
+            remedy: remedy(rolled_back),
         })
     };
-    stored.filter_map(refusal).collect()
+    let services = mesh.services.values();
+    let renames = services.flat_map(|service| of_rename(mesh, state, service));
+    stored.filter_map(refusal).chain(renames).collect()
+}
+
+/// A rename would start the checkout's version, in `successor` and in the followers that were rolled back too.
+fn of_rename(mesh: &Mesh, state: &State, successor: &Service) -> Vec<Refusal> {
+    let (stored, new) = (&state.deployments.services, &successor.name);
+    let is_running = |name| state.fleet.values().any(|one| one.holds(name).is_some());
+    let rolled_back = successor.renamed_from.iter().find_map(|old| {
+        let deployment = stored.get(old)?;
+        let rollback = deployment.rollback?;
+        (rollback.lasts && !rollback.follows_leader && is_running(old) && !is_running(new))
+            .then_some((old, deployment.since))
+    });
+    let Some((old, push)) = rolled_back.filter(|_| !successor.nodes.is_empty()) else {
+        return Vec::new();
+    };
+    let refusal = |name: &ServiceName, message| Refusal {
+        service: name.clone(),
+        effect: Effect::KeepsVersion,
+        kind: FindingKind::General,
+        message,
+        remedy: remedy(old),
+    };
+    let followers = stored.iter().filter(|(name, one)| {
+        one.has_lasting_rollback() && mesh.leaders(name).any(|leader| leader == new)
+    });
+    let message =
+        format!("{old} keeps its name and its version, because it was rolled back in push {push}");
+    let followers = followers.map(|(name, _)| refusal(name, String::new()));
+    followers.chain([refusal(old, message)]).collect()
+}
+
+fn remedy(rolled_back: &ServiceName) -> String {
+    format!("once the fault is fixed, run `grid rollback {rolled_back} --end` and push again")
 }
 
 /// The deployments once the rollback of `name` has ended, with those of the followers that it took along.

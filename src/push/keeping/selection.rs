@@ -197,6 +197,10 @@ impl Selection<'_, '_> {
         if service.nodes.is_empty() || service.route.is_some() {
             return None;
         }
+        // Beside its kept predecessor, it would start without that one's data.
+        if self.is_new_name_of(service, other) {
+            return Some(format!("it replaces {other}"));
+        }
         if refusal.effect != Effect::KeepsOnlyVersion
             && let Some(claim) = self.conflict(service, other)
         {
@@ -236,6 +240,21 @@ impl Selection<'_, '_> {
         let port_of = |service: &Service| Some(service.application.web.as_ref()?.port);
         let port = port_of(service).filter(|port| Some(*port) == port_of(deployed))?;
         (!service.nodes.is_disjoint(&deployed.nodes)).then(|| format!("port {port}"))
+    }
+
+    /// Whether `service` has yet to start, and replaces the removed `other` or undoes that one's rename.
+    fn is_new_name_of(&self, service: &Service, other: &ServiceName) -> bool {
+        let (name, kept) = (&service.name, self.services.get(&service.name));
+        let records = &self.state.deployments.data;
+        let data = records.services.get(other);
+        let mut waiting = (records.edits.iter()).filter(|one| one.service == *name && one.waits());
+        let is_renamed = service.renamed_from.contains(other)
+            || waiting.any(|one| one.edit.predecessor() == Some(other))
+            || (self.deployed(other)).is_some_and(|one| one.renamed_from.contains(name))
+            || data.is_some_and(|data| data.former_names().any(|former| former == name));
+        is_renamed
+            && !self.mesh.services.contains_key(other)
+            && kept.is_none_or(|kept| kept.holders.is_empty())
     }
 
     /// Whether the checkout has another version than the one last pushed, or the service is new.
