@@ -1,6 +1,7 @@
 //! Loads a declaration's store for reading or writing.
 
 mod basis;
+mod data_records;
 mod deployed;
 mod identity;
 pub(crate) mod import;
@@ -20,6 +21,7 @@ use crate::store::{AccessChanges, MeshStore, State, Store as _, StoreError};
 use crate::types::{Era, StoreId};
 
 pub(crate) use basis::Basis;
+pub(crate) use data_records::update_records;
 pub(crate) use deployed::deployed_machine;
 pub(crate) use identity::IdentityLoader;
 pub(crate) use stale_checkout::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};

@@ -58,6 +58,7 @@ is_home_of_data() {
 	is_within "$pinned" "$path" || is_above "$pinned" "$path"
 }
 link_carried_path() {
+	[ ! "$target/$path" -ef "$stored" ] || return 0
 	! is_vacant || (enter "$target" "$path" && rm -rf -- "./$name") || return 1
 	[ "$target/$path" -ef "$stored" ] || symlink_into "$target" "$path" "$stored"
 }

@@ -20,11 +20,11 @@ use crate::ops::accounts::reused::{self, ReusedAccount};
 use crate::ops::lint::{push_warnings, servers_left_open};
 use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::private_sources;
-use crate::ops::store::{Writing, record_checkout};
+use crate::ops::store::{Writing, record_checkout, update_records};
 use crate::ops::swim_keys;
 use crate::ops::unfetched::Unfetched;
 use crate::push::rejected_hosts::RejectedHosts;
-use crate::push::{Event, Hooks, Named, Ports, PushResult, Scope, push_with_hooks};
+use crate::push::{Event, Hooks, Named, Ports, PushResult, Scope, Verdict, push_with_hooks};
 use crate::state::sent::Fleet;
 use crate::store::{Entry, State, Store, SystemRandom};
 use crate::types::{Finding, FindingKind, NodeName};
@@ -175,6 +175,14 @@ pub(crate) fn run_push<F: Frontend>(
     let journaled = log.commit(&mut writing.store, marked(entry));
     let result = pushed?;
     journaled?;
+    // The store has caught up with the checkout, so a later recovery must start the deployed versions.
+    if writing.state.deployments.data.is_outdated_import
+        && request.purpose == Purpose::Deploy
+        && request.records_checkout()
+        && result.verdict() == Verdict::Done
+    {
+        update_records(&mut writing.store, |data| data.is_outdated_import = false)?;
+    }
     Ok((writing, result))
 }
 

@@ -185,9 +185,13 @@ impl Backups {
     }
 
     fn complete_manual(&self) -> impl Iterator<Item = &BackupDirectory> {
-        let all = self.manual.iter();
-        all.flat_map(|one| [&one.directory].into_iter().chain(&one.earlier.backups))
-            .filter(|one| one.is_complete())
+        let all = self.manual.iter().flat_map(|one| {
+            // An earlier backup with a later time was made with a wrong clock.
+            let earlier = one.earlier.backups.iter();
+            let earlier = earlier.filter(|old| old.index.time <= one.directory.index.time);
+            [&one.directory].into_iter().chain(earlier)
+        });
+        all.filter(|one| one.is_complete())
     }
 
     /// The machines whose files are restored. `None` stands for the one copy, on whichever machine it was.

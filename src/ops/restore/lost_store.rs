@@ -1,8 +1,8 @@
 //! A recovery from the machines' uploads, with no copy of the store or an outdated one.
 
-use super::sequence::update_records;
 use crate::compose::rules::data::{has_data, is_data_server, place_on};
 use crate::mesh::{Mesh, Service};
+use crate::ops::store::update_records;
 use crate::state::data::LiveCopy;
 use crate::store::{Store, StoreError};
 

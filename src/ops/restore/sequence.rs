@@ -16,12 +16,11 @@ use crate::mesh::{Loaded, Mesh, Recipient, Service};
 use crate::ops::backup::directory::BackupDirectory;
 use crate::ops::data::{DataAccess, DataFailure};
 use crate::ops::push::{Declaration, Frontend, Purpose, PushRequest, Targets, run_push};
-use crate::ops::store::Writing;
+use crate::ops::store::{Writing, update_records};
 use crate::push::problems::ProblemKind;
 use crate::push::{DeployOptions, PushResult, Verdict};
-use crate::state::data::{CopyState, DataRecords};
-use crate::state::deployment::DeploymentUpdate;
-use crate::store::{Change, State, Store, StoreError};
+use crate::state::data::CopyState;
+use crate::store::{State, Store, StoreError};
 use crate::types::{Finding, ServiceName};
 
 /// A change to an imported store, under the lock of its import.
@@ -133,9 +132,7 @@ pub(crate) fn recover<F: RecoveryFrontend>(
     }
     let (mut writing, pushed) = push_all(frontend, Purpose::Deploy, lost_queues)?;
     if pushed.verdict() == Verdict::Done {
-        update_records(&mut writing.store, |records| {
-            (records.is_recovering, records.is_outdated_import) = (false, false);
-        })?;
+        update_records(&mut writing.store, |records| records.is_recovering = false)?;
     }
     Ok(Recovered {
         writing,
@@ -173,21 +170,4 @@ fn restore_data<F: RecoveryFrontend>(
         frontend.show_restored(archive)?;
     }
     Ok(report)
-}
-
-/// Commits the records, if `update` changes them.
-pub(super) fn update_records<T>(
-    store: &mut dyn Store,
-    update: impl FnOnce(&mut DataRecords) -> T,
-) -> Result<T, StoreError> {
-    let before = store.load()?.deployments.data;
-    let mut records = before.clone();
-    let result = update(&mut records);
-    if records != before {
-        store.commit(&[Change::Deployments(DeploymentUpdate {
-            data: Some(Box::new(records)),
-            ..DeploymentUpdate::default()
-        })])?;
-    }
-    Ok(result)
 }

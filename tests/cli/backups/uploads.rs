@@ -55,6 +55,18 @@ fn upload(bench: &Bench, node: &str) {
     std::fs::write(bench.path(&path), encrypted).unwrap();
 }
 
+fn assert_recovery_ignores_checkout(bench: &Bench, node: &str) {
+    upload(bench, node);
+    lose(bench, &[node]);
+    bench.edit(
+        "apply =",
+        "files = [{ path = 'draft', content = '' }]\napply =",
+    );
+    bench.grid(&RECOVER).exits(0);
+    let directory = bench.path(node).join("current/services/app");
+    assert!(directory.join("media").exists() && !directory.join("draft").exists());
+}
+
 #[test]
 fn a_manual_backup_of_emptied_files_hides_no_upload() {
     for has_earlier in [true, false] {
@@ -117,9 +129,42 @@ fn a_repeated_recovery_still_knows_that_its_export_was_outdated() {
         bench.grid(&recover).exits(0);
         assert_data(&bench, "n", "moved");
 
-        upload(&bench, "n");
-        lose(&bench, &["n"]);
-        let output = bench.grid(&RECOVER).exits(0).all();
-        assert!(!output.contains("deploys this checkout"), "{output}");
+        assert_recovery_ignores_checkout(&bench, "n");
     }
+}
+
+#[test]
+fn a_push_that_ends_a_recovery_makes_the_store_current_again() {
+    let bench = with_data("");
+    mint_proofs(&bench);
+    save(&bench, 0);
+    let apply = format!("apply = ['test', '!', '-e', {:?}]", bench.path("broken"));
+    bench.edit("apply = ['true']", &apply);
+    bench.grid(&["push", "--all"]).exits(0);
+    upload(&bench, "m");
+    lose(&bench, &["m", "n", ".grid"]);
+    bench.file("broken/apply", "");
+    bench.grid(&RECOVER).exits(4).prints("failed at apply");
+    lose(&bench, &["broken"]);
+    bench.grid(&["push", "--all", "--resume"]).exits(0);
+    assert_recovery_ignores_checkout(&bench, "m");
+}
+
+#[test]
+fn an_earlier_manual_backup_with_a_future_time_hides_no_data() {
+    let bench = with_data("");
+    mint_proofs(&bench);
+    let old = save(&bench, 0);
+    let new = old.replace("shop-2", "shop-3");
+    std::fs::rename(bench.path(&old), bench.path(&new)).unwrap();
+    let index = format!("{new}/index.json");
+    let mut fields: Value = serde_json::from_str(&bench.read(&index)).unwrap();
+    fields["time"] = json!(fields["time"].as_str().unwrap().replacen('2', "3", 1));
+    bench.file(&index, &fields.to_string());
+    upload(&bench, "m");
+    write(&bench, "m", "newest");
+    save(&bench, 0);
+    write(&bench, "m", "damaged");
+    bench.grid(&["restore", "app", "safe", "--yes"]).exits(0);
+    assert_data(&bench, "m", "newest");
 }
