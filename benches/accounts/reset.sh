@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Removes the units, accounts and data that a run has left on a bare machine.
 systemctl stop 'grid.*' 'grid-watch.*' 'peer.*'
-find /etc/systemd/system \( -name 'grid.*' -o -name 'grid-watch.*' -o -name 'peer.*' \) -delete
+find /etc/systemd/system \( -name 'grid.*' -o -name 'grid-watch.*' -o -name 'peer.*' \) -prune -exec rm -r {} +
 rm -rf /var/lib/grid /run/grid.* /etc/peer.*
 case $(hostname) in
 rabbitmq)
