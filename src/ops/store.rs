@@ -24,7 +24,10 @@ pub(crate) use basis::Basis;
 pub(crate) use data_records::update_records;
 pub(crate) use deployed::deployed_machine;
 pub(crate) use identity::IdentityLoader;
-pub(crate) use stale_checkout::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
+pub(crate) use stale_checkout::{
+    MAX_JOURNAL_ENTRIES, has_changed_secret, record_checkout, superseded_by, superseded_by_secret,
+    would_revert_secret,
+};
 
 /// A store opened for writing, with the declaration as read under the mesh lock.
 #[derive(Debug)]

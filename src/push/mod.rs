@@ -105,6 +105,7 @@ pub(crate) use accounts::adopted_secrets::adoptable_secrets;
 pub(crate) use conclusion::PushResult;
 pub(crate) use data::DataOptions;
 pub(crate) use data::persist::undelivered;
+pub(crate) use deployed::notes::CurrentSecrets;
 pub(crate) use handover::{addresses, retained};
 pub(crate) use health::orders::dns_remedy;
 pub(crate) use health::selection::{health_test, visits};

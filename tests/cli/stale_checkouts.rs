@@ -157,6 +157,60 @@ fn an_emergency_command_is_not_the_push_that_later_checkouts_are_compared_with()
 }
 
 #[test]
+fn an_older_clone_brings_no_replaced_secret_back() {
+    require!("git");
+    let clones = Clones::new();
+    let run = |clone: &str, command: &str| {
+        let command = format!("--mesh {clone}/ops {command}");
+        let arguments: Vec<_> = command.split(' ').collect();
+        clones.bench.grid_with(("GRID_STORE", "store"), &arguments)
+    };
+    let delivered = || clones.bench.read("machine/current/services/db/db.env");
+    let secret = "[secrets.pay]\ncommand = ['echo', 'key-one']\n[services.db]\nenv.PAY = '{{ secrets.pay }}'";
+    clones.commit("origin", "[services.db]", secret);
+    clones.push("origin", 0, "web1 db1 page1");
+    clones.commit("origin", "web1", "web2");
+    clones.push("origin", 0, "web2 db1 page1");
+    clones.git("clone", "pull");
+    clones.commit("origin", "key-one", "key-two");
+    run("origin", "push --keep-versions").exits(0);
+
+    run("clone", "rollback web").exits(4);
+    assert_eq!(clones.bench.read("machine/current/services/web/a"), "web1");
+    let kept = run("clone", "push --keep-versions");
+    kept.exits(4).prints("update the checkout");
+    run("clone", "plan").exits(7);
+    run("clone", "push atlas").exits(7);
+    assert!(delivered().contains("key-two"), "{}", delivered());
+
+    clones.git("clone", "pull");
+    clones.commit("clone", "key-two", "key-three");
+    run("clone", "push --keep-versions").exits(0);
+    assert!(delivered().contains("key-three"), "{}", delivered());
+}
+
+#[test]
+fn a_secret_from_outside_the_repository_stops_no_deploy_of_another_branch() {
+    require!("git");
+    let clones = Clones::new();
+    clones.bench.file("vault", "key-one");
+    let vault = clones.bench.path("vault");
+    let secret = format!(
+        "[secrets.pay]\ncommand = ['cat', {vault:?}]\n[services.db]\nenv.PAY = '{{{{ secrets.pay }}}}'"
+    );
+    clones.commit("origin", "[services.db]", &secret);
+    clones.push("origin", 0, "web1 db1 page1");
+    clones.git("clone", "pull");
+    clones.advance_clock();
+    clones.commit("clone", "web1", "web9");
+    clones.bench.file("vault", "key-two");
+    let arguments = ["--mesh", "clone/ops", "push", "--keep-versions"];
+    let kept = clones.bench.grid_with(("GRID_STORE", "store"), &arguments);
+    kept.exits(0);
+    clones.push("origin", 0, "web1 db1 page1");
+}
+
+#[test]
 fn commit_times_decide_between_shallow_clones() {
     require!("git");
     let clones = Clones::new();

@@ -9,7 +9,8 @@ use crate::cli::exit::CommandError;
 use crate::cli::ui::Line;
 use crate::compose::sources::Sources;
 use crate::mesh::{CheckoutState, Loaded, SourceNeed};
-use crate::ops::store::{Basis, Reading, superseded_by};
+use crate::ops::git::GitCheckout;
+use crate::ops::store::{Basis, Reading, superseded_by, superseded_by_secret};
 use crate::store::{MeshStore, State};
 
 impl Context {
@@ -62,17 +63,19 @@ impl Context {
             let recipients = store.keep_recipients()?;
             reading.sealed_for = store.to_be_sealed_for(&recipients);
         }
-        let declaration = (folder, &mut reading.loaded);
+        let declaration = (folder, &mut reading.loaded, git);
         self.apply_basis(declaration, (&reading.state, store), is_superseded)
     }
 
     pub(super) fn apply_basis(
         &self,
-        (folder, loaded): (&Utf8Path, &mut Loaded),
+        (folder, loaded, git): (&Utf8Path, &mut Loaded, Option<&GitCheckout>),
         (state, store): (&State, &mut MeshStore),
         is_superseded: bool,
     ) -> Result<(), CommandError> {
         if !self.basis.is_checkout() {
+            let is_superseded =
+                is_superseded || superseded_by_secret(folder, loaded, git, store)?.is_some();
             let sources: Arc<dyn Sources> = self.sources_of(folder, loaded, &[]);
             (self.basis).apply((folder, loaded), (state, store), &sources, is_superseded)?;
         }

@@ -20,7 +20,9 @@ use crate::ops::accounts::reused::{self, ReusedAccount};
 use crate::ops::lint::{push_warnings, servers_left_open};
 use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::private_sources;
-use crate::ops::store::{Writing, record_checkout, update_records};
+use crate::ops::store::{
+    Writing, has_changed_secret, record_checkout, update_records, would_revert_secret,
+};
 use crate::ops::swim_keys;
 use crate::ops::unfetched::Unfetched;
 use crate::push::rejected_hosts::RejectedHosts;
@@ -67,6 +69,10 @@ pub(crate) fn run_push<F: Frontend>(
     let new_hosts = NewHosts::find(loaded, &options, &couriers);
     let delivers_versions = !request.deploy.works_from_record();
     let (store, state) = (&mut writing.store, &writing.state);
+    if delivers_versions && !request.allows_older {
+        let checkout = (directory.as_path(), loaded, writing.git.as_ref());
+        refuse_superseded(would_revert_secret(checkout, (state, store), &*files)?)?;
+    }
     let mut rejected_hosts = RejectedHosts::default();
     if delivers_versions {
         let declaration = (loaded, fleet);
@@ -171,7 +177,10 @@ pub(crate) fn run_push<F: Frontend>(
 
     let awaits_restore = request.purpose == Purpose::Installation
         && pushed.as_ref().is_ok_and(PushResult::allows_restore);
-    let entry = frontend.entry(&writing, (!awaits_restore).then_some(&pushed));
+    let mut entry = frontend.entry(&writing, (!awaits_restore).then_some(&pushed));
+    // A store that cannot be read fails the commit below too.
+    entry.changes_secrets =
+        !request.records_checkout() && has_changed_secret(&mut writing).unwrap_or(false);
     let journaled = log.commit(&mut writing.store, marked(entry));
     let result = pushed?;
     journaled?;

@@ -6,13 +6,15 @@ use camino::Utf8Path;
 use jiff::Timestamp;
 
 use super::Writing;
-use crate::mesh::{FileContent, Loaded, SecretSource, this_version};
+use crate::compose::sources::Sources;
+use crate::mesh::{CheckoutState, FileContent, Loaded, SecretSource, this_version};
 use crate::ops::git::{self, GitCheckout, GitRepository};
 use crate::push::{
-    CommitRelation, Origin, Superseded, compare_checkout, superseded, superseded_branch,
-    superseded_copy,
+    CommitRelation, CurrentSecrets, Origin, Record, Superseded, compare_checkout, superseded,
+    superseded_branch, superseded_copy,
 };
-use crate::store::{JournalRecord, MeshStore, Store as _, StoreError};
+use crate::store::{JournalRecord, MeshStore, State, Store as _, StoreError};
+use crate::types::SecretName;
 
 /// The number of journal entries searched for earlier pushes.
 pub(crate) const MAX_JOURNAL_ENTRIES: usize = 1000;
@@ -26,7 +28,76 @@ pub(crate) fn superseded_by(
     git: Option<&GitCheckout>,
     store: &mut MeshStore,
 ) -> Result<Option<Superseded>, StoreError> {
-    let recent = compared_entries(store, RECENT_ENTRIES)?;
+    compare(directory, loaded, git, store, false)
+}
+
+/// Reports a later push that changed a secret without deploying code, so that this checkout may have the former value.
+pub(crate) fn superseded_by_secret(
+    directory: &Utf8Path,
+    loaded: &Loaded,
+    git: Option<&GitCheckout>,
+    store: &mut MeshStore,
+) -> Result<Option<Superseded>, StoreError> {
+    if committed_secrets(loaded).next().is_none() {
+        return Ok(None);
+    }
+    compare(directory, loaded, git, store, true)
+}
+
+/// Like [`superseded_by_secret`], if a deploy would replace a deployed value. That push may have come from any branch,
+/// and its secret from outside the repository.
+pub(crate) fn would_revert_secret(
+    (directory, loaded, git): (&Utf8Path, &Loaded, Option<&GitCheckout>),
+    (state, store): (&State, &mut MeshStore),
+    sources: &dyn Sources,
+) -> Result<Option<Superseded>, StoreError> {
+    let Some(superseded) = superseded_by_secret(directory, loaded, git, store)? else {
+        return Ok(None);
+    };
+    let (mesh, deployed) = (&loaded.mesh, Record::load(state)?.deployed);
+    let secrets = CurrentSecrets {
+        mesh,
+        state,
+        sources,
+    };
+    let differs = |name| {
+        let mut digests = deployed.digests_of(name).flatten();
+        digests.any(|digest| secrets.current(name).is_some_and(|own| own != digest))
+    };
+    Ok(committed_secrets(loaded).any(differs).then_some(superseded))
+}
+
+/// Whether a push from `writing`, which has just ended, delivered a new value of a secret from its checkout.
+pub(crate) fn has_changed_secret(writing: &mut Writing) -> Result<bool, StoreError> {
+    let mut names = committed_secrets(&writing.loaded).peekable();
+    if names.peek().is_none() || writing.loaded.checkout_state == CheckoutState::Outdated {
+        return Ok(false);
+    }
+    let before = Record::load(&writing.state)?.deployed;
+    let after = Record::load(&writing.store.load()?)?.deployed;
+    Ok(names.any(|name| {
+        let known: BTreeSet<_> = before.digests_of(name).flatten().collect();
+        let mut delivered = after.digests_of(name).flatten();
+        !known.is_empty() && delivered.any(|digest| !known.contains(&digest))
+    }))
+}
+
+/// The secrets whose value may depend on the commit.
+fn committed_secrets(loaded: &Loaded) -> impl Iterator<Item = &SecretName> {
+    loaded.mesh.secrets.iter().filter_map(|(name, source)| {
+        matches!(source, SecretSource::AgeFile(_) | SecretSource::Command(_)).then_some(name)
+    })
+}
+
+/// `counts_secrets`: whether a push without code counts if it has changed a secret.
+fn compare(
+    directory: &Utf8Path,
+    loaded: &Loaded,
+    git: Option<&GitCheckout>,
+    store: &mut MeshStore,
+    counts_secrets: bool,
+) -> Result<Option<Superseded>, StoreError> {
+    let recent = compared_entries(store, RECENT_ENTRIES, counts_secrets)?;
     let mut pushes = recent.iter().rev().map(|record| &record.entry);
     let last = pushes.find(|entry| entry.push.is_some());
     let commit = git.map(|checkout| checkout.commit.clone());
@@ -44,7 +115,7 @@ pub(crate) fn superseded_by(
         edited: edited(directory, loaded),
         version,
     };
-    let journal = compared_entries(store, MAX_JOURNAL_ENTRIES)?;
+    let journal = compared_entries(store, MAX_JOURNAL_ENTRIES, counts_secrets)?;
     let mut entries = journal.iter().rev().map(|record| &record.entry);
     let Some(last) = entries.find(|entry| entry.push.is_some()) else {
         return Ok(None);
@@ -108,10 +179,15 @@ pub(crate) fn superseded_by(
 
 /// The last entries, without the pushes that took no version from their checkout. A later grid may have stored data that
 /// this one would drop, so its pushes all count.
-fn compared_entries(store: &mut MeshStore, count: usize) -> Result<Vec<JournalRecord>, StoreError> {
+fn compared_entries(
+    store: &mut MeshStore,
+    count: usize,
+    counts_secrets: bool,
+) -> Result<Vec<JournalRecord>, StoreError> {
     let mut records = store.journal(count)?;
     records.retain(|JournalRecord { entry, .. }| {
         !entry.keeps_versions
+            || (counts_secrets && entry.changes_secrets)
             || entry
                 .version
                 .parse()

@@ -13,7 +13,7 @@ use crate::types::{Digest, Secret, SecretName, ServiceName};
 
 /// The current values of the secrets of a mesh.
 #[derive(Clone, Copy)]
-pub(in crate::push) struct CurrentSecrets<'a> {
+pub(crate) struct CurrentSecrets<'a> {
     pub mesh: &'a Mesh,
     pub state: &'a State,
     pub sources: &'a dyn Sources,
