@@ -48,11 +48,11 @@ pub(crate) fn refusals(
     }
     let (mut restrictions, mut refusals) = (Restrictions::default(), Vec::new());
     for service in loaded.mesh.services.values() {
-        let (is_closed, mut found) = (is_private(world, service), Vec::new());
+        let (is_closed, mut found) = (LazyCell::new(|| is_private(world, service)), Vec::new());
         for file in service.files.iter().filter(|_| !service.nodes.is_empty()) {
             if let FileContent::Source(path) = &file.content
-                && is_reachable(is_closed, file)
                 && sources.is_private(path)
+                && is_reachable(*is_closed, file)
                 && !has_declared_mode(loaded, service, file, path)
                 && let Some(restriction) = restrictions.on(directory, path)
             {

@@ -17,6 +17,7 @@ use crate::mesh::{
 use crate::push::refusals::{Effect, Refusal};
 use crate::push::versions::Catalog;
 use crate::state::manifest::FileEntry;
+use crate::state::sent::Holders;
 use crate::state::version::{Destination, Origin, Version, VersionFile};
 use crate::store::{State, Store, StoreError};
 use crate::types::{Digest, FindingKind, NodeName, ServiceName};
@@ -135,9 +136,10 @@ impl<'a> Unfetched<'a> {
         let assigned = assigned.filter(|service| !service.nodes.is_empty());
         let site = mesh.site_service().map(|(_, name)| name);
         let (mut refusals, mut catalog) = (Vec::new(), None);
+        let holders = Holders::new(&state.fleet);
         for name in assigned.map(|service| &service.name).chain(&site) {
             let mut last = None;
-            if state.fleet.values().all(|one| one.holds(name).is_none()) {
+            if holders.of(name).next().is_none() {
                 let catalog = match &catalog {
                     Some(catalog) => catalog,
                     None => &*catalog.insert(Catalog::load(store, state)?),

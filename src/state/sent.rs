@@ -600,6 +600,28 @@ impl Machine {
 /// Every machine that was ever sent to or attempted, declared or not.
 pub type Fleet = BTreeMap<NodeName, Machine>;
 
+/// The machines that have each service. Searching the fleet for every service would be quadratic.
+pub(crate) struct Holders<'a>(BTreeMap<&'a ServiceName, Vec<(&'a NodeName, &'a ServiceManifest)>>);
+
+impl<'a> Holders<'a> {
+    pub fn new(fleet: &'a Fleet) -> Self {
+        let mut holders = BTreeMap::<_, Vec<_>>::new();
+        for (node, machine) in fleet {
+            for (name, held) in machine.services() {
+                holders.entry(name).or_default().push((node, held));
+            }
+        }
+        Self(holders)
+    }
+
+    pub fn of(
+        &self,
+        name: &ServiceName,
+    ) -> impl Iterator<Item = (&'a NodeName, &'a ServiceManifest)> {
+        self.0.get(name).into_iter().flatten().copied()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::Sent;

@@ -209,7 +209,7 @@ pub(crate) struct UndecidedPort {
 
 /// Leaves out the machines that may lack root or systemd.
 pub(crate) fn undecided_ports(world: &World<'_>, node: &Node) -> Vec<UndecidedPort> {
-    if !world.mesh.has_firewall(node) {
+    if !node.has_firewall(world.services_on(&node.name)) {
         return Vec::new();
     }
     let is_declared = |port: &Port| {

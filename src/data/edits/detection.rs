@@ -14,7 +14,7 @@ use crate::state::deployed::Deployed;
 use crate::state::edits::{Database, Edit, EditRecord};
 use crate::state::images::marked;
 use crate::state::manifest::ServiceManifest;
-use crate::state::sent::Fleet;
+use crate::state::sent::{Fleet, Holders};
 use crate::store::State;
 use crate::types::{NodeName, ServiceName};
 
@@ -58,6 +58,7 @@ pub(crate) fn find(
         state,
         record,
         paths,
+        holders: Holders::new(&state.fleet),
         records: OnceCell::new(),
     };
     let mut suspects = Vec::new();
@@ -65,9 +66,8 @@ pub(crate) fn find(
         if service.nodes.is_empty() {
             continue;
         }
-        let mut names = std::iter::once(&service.name).chain(service.renamed_from.iter().rev());
-        let absent = || names.find(|name| record.entry(name).is_some());
-        let running = deployed_name(&state.fleet, service);
+        let absent = || names(service).find(|name| record.entry(name).is_some());
+        let running = names(service).find(|name| detector.holders.of(name).next().is_some());
         let holder = running.or_else(absent);
         if let Some(holder) = holder {
             suspects.extend(detector.dropped_paths(service, holder));
@@ -143,8 +143,12 @@ pub(super) fn instances<'a>(
 
 /// The name under which machines have `service`: its own, or the latest in `renamed_from`.
 pub(super) fn deployed_name<'a>(fleet: &Fleet, service: &'a Service) -> Option<&'a ServiceName> {
-    let mut names = std::iter::once(&service.name).chain(service.renamed_from.iter().rev());
-    names.find(|name| instances(fleet, name).next().is_some())
+    names(service).find(|name| instances(fleet, name).next().is_some())
+}
+
+/// The name of `service`, and then its former ones, the latest first.
+fn names(service: &Service) -> impl Iterator<Item = &ServiceName> {
+    std::iter::once(&service.name).chain(service.renamed_from.iter().rev())
 }
 
 fn is_persistent(service: &Service, path: &str) -> bool {
@@ -173,6 +177,7 @@ struct Detector<'a> {
     state: &'a State,
     record: &'a Deployed,
     paths: &'a DeployedPaths,
+    holders: Holders<'a>,
     records: OnceCell<DataRecords>,
 }
 
@@ -241,7 +246,7 @@ impl Detector<'_> {
         let places = declared.filter_map(|(node, paths)| {
             let mut place =
                 held_place(self.mesh, service, holder, node, self.state).or_else(|| {
-                    let is_absent = instances(&self.state.fleet, holder).next().is_none();
+                    let is_absent = self.holders.of(holder).next().is_none();
                     let machine = self.state.fleet.get(node);
                     let is_reached = machine.is_some_and(|machine| machine.sent.is_some());
                     let mut place = place_on(self.mesh, service, node)?;
@@ -271,7 +276,9 @@ impl Detector<'_> {
 
     /// The declared machines on which `holder` has its files in a directory, and not in a container.
     fn directories(&self, service: &Service, holder: &ServiceName) -> Vec<Place> {
-        let places = instances(&self.state.fleet, holder)
+        let places = self
+            .holders
+            .of(holder)
             .filter(|(node, held)| {
                 self.mesh.nodes.contains_key(*node) && marked(holder, held).is_none()
             })
@@ -286,7 +293,7 @@ impl Detector<'_> {
 
     fn departures(&self, service: &Service, holder: &ServiceName) -> Vec<Suspect> {
         let stays = |node: &NodeName| *holder == service.name && service.nodes.contains(node);
-        let mut nodes = instances(&self.state.fleet, holder).map(|(node, _)| node);
+        let mut nodes = self.holders.of(holder).map(|(node, _)| node);
         if service.route.is_some() || nodes.all(stays) {
             return Vec::new();
         }
@@ -311,8 +318,7 @@ impl Detector<'_> {
             return false;
         };
         let mut nodes = data.copies.iter().map(|copy| &copy.place.node);
-        let is_held =
-            |node: &NodeName| instances(&self.state.fleet, holder).any(|(other, _)| other == node);
+        let is_held = |node: &NodeName| self.holders.of(holder).any(|(other, _)| other == node);
         nodes.clone().all(|other| other != node) && nodes.any(|other| !is_held(other))
     }
 
@@ -338,10 +344,10 @@ impl Detector<'_> {
     /// The databases that `holder` is bound to, or only those that it writes to.
     fn bound_databases(&self, holder: &ServiceName, only_written: bool) -> Vec<Database> {
         let mut databases = Vec::new();
-        let bindings = instances(&self.state.fleet, holder).flat_map(|(_, held)| &held.bindings);
+        let bindings = self.holders.of(holder).flat_map(|(_, held)| &held.bindings);
         let mut options: Vec<_> = bindings.map(|(name, bound)| (name, &bound.wants)).collect();
         if let Some(entry) = self.record.entry(holder)
-            && instances(&self.state.fleet, holder).next().is_none()
+            && self.holders.of(holder).next().is_none()
         {
             let consumed = entry.service.consumes.iter();
             options.extend(consumed.map(|(name, consumption)| (name, &consumption.wants)));

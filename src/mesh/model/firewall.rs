@@ -45,12 +45,17 @@ impl Firewall {
 impl Mesh {
     /// Whether `node` closes a new port, by its key or by default.
     pub(crate) fn has_firewall(&self, node: &Node) -> bool {
-        match &node.firewall {
+        let services = self.services.values();
+        node.has_firewall(services.filter(|service| service.nodes.contains(&node.name)))
+    }
+}
+
+impl Node {
+    /// Like [`Mesh::has_firewall`], for a caller that knows the machine's `services`.
+    pub(crate) fn has_firewall<'a>(&self, mut services: impl Iterator<Item = &'a Service>) -> bool {
+        match &self.firewall {
             Some(firewall) => firewall.is_enabled,
-            None => self
-                .services
-                .values()
-                .any(|service| service.needs_systemd() && service.nodes.contains(&node.name)),
+            None => services.any(Service::needs_systemd),
         }
     }
 }

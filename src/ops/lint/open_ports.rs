@@ -47,9 +47,10 @@ pub(super) fn run(loaded: &Loaded) -> Option<String> {
             .nodes
             .iter()
             .filter_map(|node| mesh.nodes.get(node))
-            .filter(|node| node.firewall.is_none() && !mesh.has_firewall(node));
+            .filter(|node| node.firewall.is_none());
         for node in undecided {
-            for port in service.network_ports(node) {
+            let open = service.network_ports(node).into_iter();
+            for port in open.filter(|_| !mesh.has_firewall(node)) {
                 ports.insert(port);
                 nodes.insert(&node.name);
             }

@@ -18,10 +18,11 @@ const FIREWALL_ROUNDS: usize = 2;
 
 impl Planner<'_> {
     pub fn has_firewall(&self) -> bool {
+        let world = self.state.world(self.mesh);
         self.mesh.nodes.values().any(|node| {
             let machine = self.state.fleet.get(&node.name);
             let sent = machine.and_then(|machine| machine.sent.as_ref());
-            self.mesh.has_firewall(node)
+            node.has_firewall(world.services_on(&node.name))
                 || (node.firewall.is_none()
                     && sent
                         .is_some_and(|sent| sent.manifest.services.contains_key(FIREWALL_SERVICE)))

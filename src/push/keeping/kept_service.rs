@@ -9,6 +9,7 @@ use crate::push::DeployOptions;
 use crate::push::stored_state::StoredState;
 use crate::push::versions::Catalog;
 use crate::state::deployment::Deployment;
+use crate::state::sent::Holders;
 use crate::state::version::Version;
 use crate::store::StoreError;
 use crate::types::{NodeName, ServiceName};
@@ -50,6 +51,7 @@ pub(super) fn load<'a>(
     };
     let ids = names.clone().flat_map(|name| ids_of(state, name)).collect();
     let versions = state.versions(ids)?;
+    let holders = Holders::new(&state.fleet);
     let kept = names.map(|name| {
         let ids = ids_of(state, name).into_iter();
         let mut deployed: Vec<_> = ids.filter_map(|id| versions.get(&id).cloned()).collect();
@@ -59,12 +61,10 @@ pub(super) fn load<'a>(
             position.unwrap_or(usize::MAX)
         });
         let stored = state.deployments.services.get(name);
-        let holders = state.fleet.iter();
-        let holders = holders.filter(|(_, machine)| machine.holds(name).is_some());
         let service = KeptService {
             pinned: (stored.and_then(Deployment::stand_in)).or(deployed.last().cloned()),
             course: stored.map_or(Course::Stays, |stored| course(name, stored, deploy)),
-            holders: holders.map(|(node, _)| node.clone()).collect(),
+            holders: holders.of(name).map(|(node, _)| node.clone()).collect(),
             deployed,
             moves: false,
         };
