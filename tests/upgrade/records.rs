@@ -1,5 +1,5 @@
-//! The records and fields that are new in 0.3.0 keep their effect. ad0f8681 wrote them.
-//! `fixtures/upgrade/generate-records.sh` describes the fixture.
+//! The records and fields that are new in 0.3.0 keep their effect. ad0f8681 and 89744b4e wrote them.
+//! `generate-records.sh` and `generate-marks.sh` in `fixtures/upgrade` describe the fixtures.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -17,8 +17,18 @@ struct Mesh {
 
 impl Mesh {
     fn import(directory: &'static str) -> Self {
+        let fixture = Fixture::unpack_at("ad0f8681-records", "/tmp/grid-upgrade-records");
+        Self::import_from(fixture, directory)
+    }
+
+    fn import_marked(directory: &'static str) -> Self {
+        let fixture = Fixture::unpack_at("89744b4e-marks", "/tmp/grid-upgrade-marks");
+        Self::import_from(fixture, directory)
+    }
+
+    fn import_from(fixture: Fixture, directory: &'static str) -> Self {
         let mesh = Self {
-            fixture: Fixture::unpack_at("ad0f8681-records", "/tmp/grid-upgrade-records"),
+            fixture,
             directory,
             wrapper: Vec::new(),
         };
@@ -238,4 +248,21 @@ fn a_retry_takes_the_listener_on_a_free_port_for_its_own_server() {
     mesh.grid("push --all")
         .exits(0)
         .prints("the firewall closes port 6379");
+}
+
+#[test]
+fn a_replaced_secret_does_not_return() {
+    require!("faketime", "git", "root");
+    let mesh = Mesh::import_marked("secret");
+    mesh.grid("push --all").exits(7);
+    assert!(mesh.delivered("app/app.env").contains("secret-2"));
+}
+
+#[test]
+fn a_recovery_from_an_outdated_export_goes_on_with_the_checkout() {
+    require!("faketime");
+    let mesh = Mesh::import_marked("recovery");
+    mesh.grid("restore --all bucket --yes").exits(0);
+    let files = ["app/code", "app/media/photo"].map(|path| mesh.delivered(path));
+    assert_eq!(files, ["v2", "v2"]);
 }
