@@ -25,7 +25,7 @@ pub(crate) use data_records::update_records;
 pub(crate) use deployed::deployed_machine;
 pub(crate) use identity::IdentityLoader;
 pub(crate) use stale_checkout::{
-    MAX_JOURNAL_ENTRIES, has_changed_secret, record_checkout, superseded_by, superseded_by_secret,
+    MAX_JOURNAL_ENTRIES, record_checkout, record_replaced_secrets, superseded_by,
     would_revert_secret,
 };
 

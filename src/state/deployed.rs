@@ -24,6 +24,9 @@ pub(crate) struct Deployed {
     pub predecessors: BTreeMap<ServiceName, BTreeSet<ServiceName>>,
     /// The secrets whose values the store can give. It never has a command or a variable.
     pub secrets: BTreeMap<SecretName, SecretSource>,
+    /// The digests of the last values that pushes without code have replaced, the oldest first.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub replaced_secrets: BTreeMap<SecretName, Vec<Digest>>,
     /// The stored form of each version that a note names.
     pub versions: BTreeMap<Digest, Chunks>,
 }
@@ -136,6 +139,30 @@ impl Deployed {
     pub fn digests_of(&self, secret: &SecretName) -> impl Iterator<Item = Option<Digest>> {
         let notes = self.instances.values().flat_map(BTreeMap::values);
         notes.filter_map(move |note| note.secrets.get(secret).copied())
+    }
+
+    /// Notes the values of `secrets` that an instance had `before`, and no longer has. Returns whether there are any.
+    pub fn note_replaced(&mut self, before: &Self, secrets: &[&SecretName]) -> bool {
+        const KEPT_VALUES: usize = 16;
+        let mut has_replaced = false;
+        for (service, notes) in &self.instances {
+            for (node, note) in notes {
+                let earlier = before.instances.get(service).and_then(|all| all.get(node));
+                for &secret in secrets {
+                    let digest = |note: &Note| note.secrets.get(secret).copied().flatten();
+                    let values = earlier.and_then(digest).zip(digest(note));
+                    let Some((old, new)) = values.filter(|(old, new)| old != new) else {
+                        continue;
+                    };
+                    let replaced = self.replaced_secrets.entry(secret.clone()).or_default();
+                    replaced.retain(|one| ![old, new].contains(one));
+                    replaced.push(old);
+                    replaced.drain(..replaced.len().saturating_sub(KEPT_VALUES));
+                    has_replaced = true;
+                }
+            }
+        }
+        has_replaced
     }
 
     /// Takes in the releases that the machines have acknowledged. Returns the services whose entry has changed.

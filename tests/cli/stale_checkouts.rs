@@ -207,6 +207,11 @@ fn a_secret_from_outside_the_repository_stops_no_deploy_of_another_branch() {
     let arguments = ["--mesh", "clone/ops", "push", "--keep-versions"];
     let kept = clones.bench.grid_with(("GRID_STORE", "store"), &arguments);
     kept.exits(0);
+    clones.bench.file("vault", "key-three");
+    let arguments = ["--mesh", "origin/ops", "push", "--keep-versions"];
+    let kept = clones.bench.grid_with(("GRID_STORE", "store"), &arguments);
+    kept.exits(0);
+    clones.bench.file("vault", "key-four");
     clones.push("origin", 0, "web1 db1 page1");
 }
 

@@ -10,7 +10,7 @@ use crate::cli::ui::Line;
 use crate::compose::sources::Sources;
 use crate::mesh::{CheckoutState, Loaded, SourceNeed};
 use crate::ops::git::GitCheckout;
-use crate::ops::store::{Basis, Reading, superseded_by, superseded_by_secret};
+use crate::ops::store::{Basis, Reading, superseded_by, would_revert_secret};
 use crate::store::{MeshStore, State};
 
 impl Context {
@@ -74,9 +74,11 @@ impl Context {
         is_superseded: bool,
     ) -> Result<(), CommandError> {
         if !self.basis.is_checkout() {
-            let is_superseded =
-                is_superseded || superseded_by_secret(folder, loaded, git, store)?.is_some();
             let sources: Arc<dyn Sources> = self.sources_of(folder, loaded, &[]);
+            let checkout = (folder, &*loaded, git);
+            let is_superseded = is_superseded
+                || (self.basis.delivers_secrets()
+                    && would_revert_secret(checkout, (state, store), &*sources)?.is_some());
             (self.basis).apply((folder, loaded), (state, store), &sources, is_superseded)?;
         }
         self.check_errors(loaded)

@@ -21,7 +21,7 @@ use crate::ops::lint::{push_warnings, servers_left_open};
 use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::private_sources;
 use crate::ops::store::{
-    Writing, has_changed_secret, record_checkout, update_records, would_revert_secret,
+    Writing, record_checkout, record_replaced_secrets, update_records, would_revert_secret,
 };
 use crate::ops::swim_keys;
 use crate::ops::unfetched::Unfetched;
@@ -180,14 +180,14 @@ pub(crate) fn run_push<F: Frontend>(
     let mut entry = frontend.entry(&writing, (!awaits_restore).then_some(&pushed));
     // A store that cannot be read fails the commit below too.
     entry.changes_secrets =
-        !request.records_checkout() && has_changed_secret(&mut writing).unwrap_or(false);
+        !request.records_checkout() && record_replaced_secrets(&mut writing).unwrap_or(false);
     let journaled = log.commit(&mut writing.store, marked(entry));
     let result = pushed?;
     journaled?;
     // The store has caught up with the checkout, so a later recovery must start the deployed versions.
     if writing.state.deployments.data.is_outdated_import
         && request.purpose == Purpose::Deploy
-        && request.records_checkout()
+        && (delivers_versions || request.deploy.recovers)
         && result.verdict() == Verdict::Done
     {
         update_records(&mut writing.store, |data| data.is_outdated_import = false)?;

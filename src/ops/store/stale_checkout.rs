@@ -31,27 +31,17 @@ pub(crate) fn superseded_by(
     compare(directory, loaded, git, store, false)
 }
 
-/// Reports a later push that changed a secret without deploying code, so that this checkout may have the former value.
-pub(crate) fn superseded_by_secret(
-    directory: &Utf8Path,
-    loaded: &Loaded,
-    git: Option<&GitCheckout>,
-    store: &mut MeshStore,
-) -> Result<Option<Superseded>, StoreError> {
-    if committed_secrets(loaded).next().is_none() {
-        return Ok(None);
-    }
-    compare(directory, loaded, git, store, true)
-}
-
-/// Like [`superseded_by_secret`], if a deploy would replace a deployed value. That push may have come from any branch,
-/// and its secret from outside the repository.
+/// Reports a later push without code that has replaced this checkout's value of a secret. Being older is not enough,
+/// since that push may have come from any branch, and its secret from outside the repository.
 pub(crate) fn would_revert_secret(
     (directory, loaded, git): (&Utf8Path, &Loaded, Option<&GitCheckout>),
     (state, store): (&State, &mut MeshStore),
     sources: &dyn Sources,
 ) -> Result<Option<Superseded>, StoreError> {
-    let Some(superseded) = superseded_by_secret(directory, loaded, git, store)? else {
+    if committed_secrets(loaded).next().is_none() {
+        return Ok(None);
+    }
+    let Some(superseded) = compare(directory, loaded, git, store, true)? else {
         return Ok(None);
     };
     let (mesh, deployed) = (&loaded.mesh, Record::load(state)?.deployed);
@@ -60,26 +50,28 @@ pub(crate) fn would_revert_secret(
         state,
         sources,
     };
-    let differs = |name| {
-        let mut digests = deployed.digests_of(name).flatten();
-        digests.any(|digest| secrets.current(name).is_some_and(|own| own != digest))
+    let is_replaced = |name| {
+        let replaced = deployed.replaced_secrets.get(name);
+        replaced.is_some_and(|all| secrets.current(name).is_some_and(|own| all.contains(&own)))
     };
-    Ok(committed_secrets(loaded).any(differs).then_some(superseded))
+    Ok(committed_secrets(loaded)
+        .any(is_replaced)
+        .then_some(superseded))
 }
 
-/// Whether a push from `writing`, which has just ended, delivered a new value of a secret from its checkout.
-pub(crate) fn has_changed_secret(writing: &mut Writing) -> Result<bool, StoreError> {
-    let mut names = committed_secrets(&writing.loaded).peekable();
-    if names.peek().is_none() || writing.loaded.checkout_state == CheckoutState::Outdated {
+/// Records the values of secrets that a push without code has just replaced. Returns whether there are any.
+pub(crate) fn record_replaced_secrets(writing: &mut Writing) -> Result<bool, StoreError> {
+    let names: Vec<_> = committed_secrets(&writing.loaded).collect();
+    if names.is_empty() || writing.loaded.checkout_state == CheckoutState::Outdated {
         return Ok(false);
     }
-    let before = Record::load(&writing.state)?.deployed;
-    let after = Record::load(&writing.store.load()?)?.deployed;
-    Ok(names.any(|name| {
-        let known: BTreeSet<_> = before.digests_of(name).flatten().collect();
-        let mut delivered = after.digests_of(name).flatten();
-        !known.is_empty() && delivered.any(|digest| !known.contains(&digest))
-    }))
+    let state = writing.store.load()?;
+    let (before, mut record) = (Record::load(&writing.state)?, Record::load(&state)?);
+    let has_replaced = record.deployed.note_replaced(&before.deployed, &names);
+    if has_replaced {
+        writing.store.commit(&record.into_changes(&state))?;
+    }
+    Ok(has_replaced)
 }
 
 /// The secrets whose value may depend on the commit.
