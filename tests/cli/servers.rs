@@ -136,3 +136,26 @@ fn an_earlier_build_with_a_stale_virtualenv_is_reported_and_built_again() {
     assert!(libraries.is_dir());
     probe().exits(0);
 }
+
+#[test]
+fn the_output_of_a_build_for_a_new_system_is_not_unsaved_data() {
+    let bench = one_service(
+        "files = [{ path = 'code', content = 'v1' }]\napply = ['true']\n\
+         build = ['sh', '-c', 'if [ -e bundle ]; then mkdir uploads; touch uploads/photo; fi; date +%N >bundle']",
+    );
+    bench.grid(&["push", "m"]).exits(0);
+    // File times have the resolution of a clock tick.
+    std::thread::sleep(std::time::Duration::from_millis(50));
+    bench.file("m/current/services/app/orders", "1");
+    bench.file("m/current/.service.app.system", "debian1\n");
+    let rebuilt = bench.grid(&["push", "m"]).exits(0);
+    rebuilt.prints("app: it was built for another system");
+
+    bench.edit("'v1'", "'v2'");
+    let refused = bench.grid(&["push", "m"]).exits(4);
+    let output = refused.prints("orders").prints("uploads/photo").all();
+    assert!(!output.contains("bundle"), "{output}");
+    std::fs::remove_dir_all(bench.path("m/current/services/app/uploads")).unwrap();
+    std::fs::remove_file(bench.path("m/current/services/app/orders")).unwrap();
+    bench.grid(&["push", "m", "--resume"]).exits(0);
+}
