@@ -141,7 +141,7 @@ fn an_earlier_build_with_a_stale_virtualenv_is_reported_and_built_again() {
 fn the_output_of_a_build_for_a_new_system_is_not_unsaved_data() {
     let bench = one_service(
         "files = [{ path = 'code', content = 'v1' }]\napply = ['true']\n\
-         build = ['sh', '-c', 'if [ -e bundle ]; then mkdir uploads; touch uploads/photo; fi; date +%N >bundle']",
+         build = ['sh', '-c', 'if [ -e bundle ]; then mkdir uploads; touch uploads/photo basket; fi; date +%N >bundle']",
     );
     bench.grid(&["push", "m"]).exits(0);
     // File times have the resolution of a clock tick.
@@ -153,9 +153,15 @@ fn the_output_of_a_build_for_a_new_system_is_not_unsaved_data() {
 
     bench.edit("'v1'", "'v2'");
     let refused = bench.grid(&["push", "m"]).exits(4);
-    let output = refused.prints("orders").prints("uploads/photo").all();
+    let output = refused
+        .prints("basket")
+        .prints("orders")
+        .prints("uploads/")
+        .all();
     assert!(!output.contains("bundle"), "{output}");
     std::fs::remove_dir_all(bench.path("m/current/services/app/uploads")).unwrap();
-    std::fs::remove_file(bench.path("m/current/services/app/orders")).unwrap();
+    for name in ["basket", "orders"] {
+        std::fs::remove_file(bench.path("m/current/services/app").join(name)).unwrap();
+    }
     bench.grid(&["push", "m", "--resume"]).exits(0);
 }

@@ -165,26 +165,35 @@ fn an_older_clone_brings_no_replaced_secret_back() {
         let arguments: Vec<_> = command.split(' ').collect();
         clones.bench.grid_with(("GRID_STORE", "store"), &arguments)
     };
-    let delivered = || clones.bench.read("machine/current/services/db/db.env");
-    let secret = "[secrets.pay]\ncommand = ['echo', 'key-one']\n[services.db]\nenv.PAY = '{{ secrets.pay }}'";
-    clones.commit("origin", "[services.db]", secret);
+    let delivered = || clones.bench.read("machine/current/services/web/web.env");
+    let commit_secret = |clone: &str, value: &str| {
+        let text = clones.bench.read("../config/grid/identity.txt");
+        let identity: age::x25519::Identity =
+            text.lines().find_map(|line| line.parse().ok()).unwrap();
+        let sealed = age::encrypt(&identity.to_public(), value.as_bytes()).unwrap();
+        std::fs::write(clones.bench.path(clone).join("ops/pay.age"), sealed).unwrap();
+        clones.git(clone, "add ops/pay.age");
+        clones.git(clone, "commit -am secret");
+    };
+    let secret = "[secrets.pay]\nfile = 'pay.age'\n[services.web]\nenv.PAY = '{{ secrets.pay }}'";
+    clones.edit("origin", "[services.web]", secret);
+    commit_secret("origin", "key-one");
     clones.push("origin", 0, "web1 db1 page1");
     clones.commit("origin", "web1", "web2");
     clones.push("origin", 0, "web2 db1 page1");
     clones.git("clone", "pull");
-    clones.commit("origin", "key-one", "key-two");
+    commit_secret("origin", "key-two");
     run("origin", "push --keep-versions").exits(0);
 
-    run("clone", "rollback web").exits(4);
+    run("clone", "rollback web").exits(0);
     assert_eq!(clones.bench.read("machine/current/services/web/a"), "web1");
-    let kept = run("clone", "push --keep-versions");
-    kept.exits(4).prints("update the checkout");
+    run("clone", "push --keep-versions").exits(0);
     run("clone", "plan").exits(7);
     run("clone", "push atlas").exits(7);
     assert!(delivered().contains("key-two"), "{}", delivered());
 
     clones.git("clone", "pull");
-    clones.commit("clone", "key-two", "key-three");
+    commit_secret("clone", "key-three");
     run("clone", "push --keep-versions").exits(0);
     assert!(delivered().contains("key-three"), "{}", delivered());
 }
@@ -207,7 +216,7 @@ fn a_secret_from_outside_the_repository_stops_no_deploy_of_another_branch() {
     let arguments = ["--mesh", "clone/ops", "push", "--keep-versions"];
     let kept = clones.bench.grid_with(("GRID_STORE", "store"), &arguments);
     kept.exits(0);
-    clones.bench.file("vault", "key-three");
+    clones.bench.file("vault", "key-one");
     let arguments = ["--mesh", "origin/ops", "push", "--keep-versions"];
     let kept = clones.bench.grid_with(("GRID_STORE", "store"), &arguments);
     kept.exits(0);

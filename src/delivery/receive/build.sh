@@ -79,13 +79,6 @@ find_rewritten_files() {
 	drift=$(print_modified "$releases/$new" "$releases/$new/sums" "$files")$nl
 }
 
-# The output of a build in a deployed directory, as after a system upgrade, is not the application's. Uploads are, and so
-# are the files that it had written before, which have the stamps $1.
-record_rebuilt_files() {
-	local stamp uploads
-	uploads=$(for stamp in $(print_stamps); do ! is_from_visitor "${stamp#* ./}" || say "$stamp"; done)
-	record_command_files "$1$nl$uploads"
-}
 # Runs `build` once per directory.
 build_service() {
 	local script="$releases/$new/commands/$svc/build" path earlier is_deployed="" status=0
@@ -99,9 +92,10 @@ build_service() {
 	has_built=1
 	collect_secrets
 	[ ! -f "$script.faster" ] || script=$script.faster
+	# A deployed directory is built again after a system upgrade. Its application keeps writing meanwhile.
 	! earlier=$(print_application_stamps) || is_deployed=1
 	run_slow_step build "$script" "$directory" || status=1
-	[ -z "$is_deployed" ] || record_rebuilt_files "$earlier"
+	[ -z "$is_deployed" ] || record_rewritten_output "$earlier"
 	unset GRID_CACHE
 	explain_rebuild
 	[ -w "$directory" ] || chmod u+rwx "$directory"

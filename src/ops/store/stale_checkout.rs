@@ -32,7 +32,7 @@ pub(crate) fn superseded_by(
 }
 
 /// Reports a later push without code that has replaced this checkout's value of a secret. Being older is not enough,
-/// since that push may have come from any branch, and its secret from outside the repository.
+/// since that push may have come from any branch.
 pub(crate) fn would_revert_secret(
     (directory, loaded, git): (&Utf8Path, &Loaded, Option<&GitCheckout>),
     (state, store): (&State, &mut MeshStore),
@@ -52,7 +52,11 @@ pub(crate) fn would_revert_secret(
     };
     let is_replaced = |name| {
         let replaced = deployed.replaced_secrets.get(name);
-        replaced.is_some_and(|all| secrets.current(name).is_some_and(|own| all.contains(&own)))
+        replaced
+            .zip(secrets.current(name))
+            .is_some_and(|(all, own)| {
+                all.contains(&own) && deployed.digests_of(name).flatten().any(|one| one != own)
+            })
     };
     Ok(committed_secrets(loaded)
         .any(is_replaced)
@@ -74,11 +78,14 @@ pub(crate) fn record_replaced_secrets(writing: &mut Writing) -> Result<bool, Sto
     Ok(has_replaced)
 }
 
-/// The secrets whose value may depend on the commit.
+/// The `file` secrets. A command may read a vault, whose former value can return on purpose, and the store has no copy
+/// with which a rollback could go on.
 fn committed_secrets(loaded: &Loaded) -> impl Iterator<Item = &SecretName> {
-    loaded.mesh.secrets.iter().filter_map(|(name, source)| {
-        matches!(source, SecretSource::AgeFile(_) | SecretSource::Command(_)).then_some(name)
-    })
+    loaded
+        .mesh
+        .secrets
+        .iter()
+        .filter_map(|(name, source)| matches!(source, SecretSource::AgeFile(_)).then_some(name))
 }
 
 /// `counts_secrets`: whether a push without code counts if it has changed a secret.
