@@ -178,12 +178,12 @@ pub(crate) fn run_push<F: Frontend>(
     let awaits_restore = request.purpose == Purpose::Installation
         && pushed.as_ref().is_ok_and(PushResult::allows_restore);
     let mut entry = frontend.entry(&writing, (!awaits_restore).then_some(&pushed));
-    // A store that cannot be read fails the commit below too.
-    entry.changes_secrets =
-        !request.records_checkout() && record_replaced_secrets(&mut writing).unwrap_or(false);
+    let replaced = (!request.records_checkout()).then(|| record_replaced_secrets(&mut writing));
+    entry.changes_secrets = matches!(replaced, Some(Ok(true)));
     let journaled = log.commit(&mut writing.store, marked(entry));
     let result = pushed?;
     journaled?;
+    replaced.transpose()?;
     // The store has caught up with the checkout, so a later recovery must start the deployed versions.
     if writing.state.deployments.data.is_outdated_import
         && request.purpose == Purpose::Deploy

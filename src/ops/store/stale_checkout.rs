@@ -38,7 +38,7 @@ pub(crate) fn would_revert_secret(
     (state, store): (&State, &mut MeshStore),
     sources: &dyn Sources,
 ) -> Result<Option<Superseded>, StoreError> {
-    if committed_secrets(loaded).next().is_none() {
+    if file_secrets(loaded).next().is_none() {
         return Ok(None);
     }
     let Some(superseded) = compare(directory, loaded, git, store, true)? else {
@@ -58,14 +58,12 @@ pub(crate) fn would_revert_secret(
                 all.contains(&own) && deployed.digests_of(name).flatten().any(|one| one != own)
             })
     };
-    Ok(committed_secrets(loaded)
-        .any(is_replaced)
-        .then_some(superseded))
+    Ok(file_secrets(loaded).any(is_replaced).then_some(superseded))
 }
 
 /// Records the values of secrets that a push without code has just replaced. Returns whether there are any.
 pub(crate) fn record_replaced_secrets(writing: &mut Writing) -> Result<bool, StoreError> {
-    let names: Vec<_> = committed_secrets(&writing.loaded).collect();
+    let names: Vec<_> = file_secrets(&writing.loaded).collect();
     if names.is_empty() || writing.loaded.checkout_state == CheckoutState::Outdated {
         return Ok(false);
     }
@@ -78,9 +76,9 @@ pub(crate) fn record_replaced_secrets(writing: &mut Writing) -> Result<bool, Sto
     Ok(has_replaced)
 }
 
-/// The `file` secrets. A command may read a vault, whose former value can return on purpose, and the store has no copy
-/// with which a rollback could go on.
-fn committed_secrets(loaded: &Loaded) -> impl Iterator<Item = &SecretName> {
+/// Only these are guarded. A `command` may read a vault, whose former value can return on purpose, and the store has no
+/// copy of it with which a rollback could go on.
+fn file_secrets(loaded: &Loaded) -> impl Iterator<Item = &SecretName> {
     loaded
         .mesh
         .secrets
