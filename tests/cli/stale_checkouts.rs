@@ -157,7 +157,7 @@ fn an_emergency_command_is_not_the_push_that_later_checkouts_are_compared_with()
 }
 
 #[test]
-fn an_older_clone_brings_no_replaced_secret_back() {
+fn a_deploy_from_an_older_clone_brings_no_replaced_secret_back() {
     require!("git");
     let clones = Clones::new();
     let run = |clone: &str, command: &str| {
@@ -176,25 +176,26 @@ fn an_older_clone_brings_no_replaced_secret_back() {
         clones.git(clone, "commit -am secret");
     };
     let secret = "[secrets.pay]\nfile = 'pay.age'\n[services.web]\nenv.PAY = '{{ secrets.pay }}'";
+    clones.push("origin", 0, "web1 db1 page1");
     clones.edit("origin", "[services.web]", secret);
     commit_secret("origin", "key-one");
     clones.push("origin", 0, "web1 db1 page1");
-    clones.commit("origin", "web1", "web2");
-    clones.push("origin", 0, "web2 db1 page1");
     clones.git("clone", "pull");
     commit_secret("origin", "key-two");
     run("origin", "push --keep-versions").exits(0);
 
-    run("clone", "rollback web").exits(0);
-    assert_eq!(clones.bench.read("machine/current/services/web/a"), "web1");
-    run("clone", "push --keep-versions").exits(0);
     run("clone", "plan").exits(7);
     run("clone", "push atlas").exits(7);
     assert!(delivered().contains("key-two"), "{}", delivered());
 
+    // The earlier version reads no secret.
+    run("origin", "rollback web").exits(0);
+    run("origin", "rollback web --end").exits(0);
+    run("clone", "push atlas").exits(7);
+
     clones.git("clone", "pull");
     commit_secret("clone", "key-three");
-    run("clone", "push --keep-versions").exits(0);
+    run("clone", "push atlas").exits(0);
     assert!(delivered().contains("key-three"), "{}", delivered());
 }
 

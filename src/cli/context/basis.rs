@@ -9,8 +9,7 @@ use crate::cli::exit::CommandError;
 use crate::cli::ui::Line;
 use crate::compose::sources::Sources;
 use crate::mesh::{CheckoutState, Loaded, SourceNeed};
-use crate::ops::git::GitCheckout;
-use crate::ops::store::{Basis, Reading, superseded_by, would_revert_secret};
+use crate::ops::store::{Basis, Reading, superseded_by};
 use crate::store::{MeshStore, State};
 
 impl Context {
@@ -63,22 +62,18 @@ impl Context {
             let recipients = store.keep_recipients()?;
             reading.sealed_for = store.to_be_sealed_for(&recipients);
         }
-        let declaration = (folder, &mut reading.loaded, git);
+        let declaration = (folder, &mut reading.loaded);
         self.apply_basis(declaration, (&reading.state, store), is_superseded)
     }
 
     pub(super) fn apply_basis(
         &self,
-        (folder, loaded, git): (&Utf8Path, &mut Loaded, Option<&GitCheckout>),
+        (folder, loaded): (&Utf8Path, &mut Loaded),
         (state, store): (&State, &mut MeshStore),
         is_superseded: bool,
     ) -> Result<(), CommandError> {
         if !self.basis.is_checkout() {
             let sources: Arc<dyn Sources> = self.sources_of(folder, loaded, &[]);
-            let checkout = (folder, &*loaded, git);
-            let is_superseded = is_superseded
-                || (self.basis.delivers_secrets()
-                    && would_revert_secret(checkout, (state, store), &*sources)?.is_some());
             (self.basis).apply((folder, loaded), (state, store), &sources, is_superseded)?;
         }
         self.check_errors(loaded)

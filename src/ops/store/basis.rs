@@ -48,12 +48,6 @@ impl Basis {
         matches!(self, Self::Deployed { deploy, .. } if deploy.takes_network())
     }
 
-    /// Whether the command delivers the checkout's secrets with the deployed code.
-    pub fn delivers_secrets(&self) -> bool {
-        matches!(self, Self::Deployed { deploy, .. }
-            if deploy.works_from_record() && deploy.scope.restarted().is_none())
-    }
-
     /// Puts this basis in place of the declared mesh of `loaded`, unless nothing is deployed.
     pub fn apply(
         &self,

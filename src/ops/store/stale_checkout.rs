@@ -32,7 +32,7 @@ pub(crate) fn superseded_by(
 }
 
 /// Reports a later push without code that has replaced this checkout's value of a secret. Being older is not enough,
-/// since that push may have come from any branch.
+/// since that push may have come from any branch. Only deploys are refused, so that no emergency is blocked.
 pub(crate) fn would_revert_secret(
     (directory, loaded, git): (&Utf8Path, &Loaded, Option<&GitCheckout>),
     (state, store): (&State, &mut MeshStore),
@@ -55,7 +55,8 @@ pub(crate) fn would_revert_secret(
         replaced
             .zip(secrets.current(name))
             .is_some_and(|(all, own)| {
-                all.contains(&own) && deployed.digests_of(name).flatten().any(|one| one != own)
+                let held: BTreeSet<_> = deployed.digests_of(name).flatten().collect();
+                all.contains(&own) && held != BTreeSet::from([own])
             })
     };
     Ok(file_secrets(loaded).any(is_replaced).then_some(superseded))
@@ -76,8 +77,7 @@ pub(crate) fn record_replaced_secrets(writing: &mut Writing) -> Result<bool, Sto
     Ok(has_replaced)
 }
 
-/// Only these are guarded. A `command` may read a vault, whose former value can return on purpose, and the store has no
-/// copy of it with which a rollback could go on.
+/// Only these are guarded. A `command` may read a vault, whose former value can return on purpose.
 fn file_secrets(loaded: &Loaded) -> impl Iterator<Item = &SecretName> {
     loaded
         .mesh
