@@ -4,7 +4,8 @@ use crate::support::one_service;
 
 #[test]
 fn an_installed_provider_counts_only_if_it_conflicts_with_the_real_package() {
-    require!("dpkg-query");
+    require!("root", "dpkg-query");
+    own_users!();
     for (state, provides, conflicts, code) in [
         ("installed", "nodejs-dev, npm (= 10)", "nodejs-dev, npm", 0),
         ("installed", "npm", "npm (<< 2)", 4),

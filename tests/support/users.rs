@@ -1,4 +1,4 @@
-//! Keeps the users and homes that a test creates away from the host.
+//! Keeps the users, homes and package records that a test creates away from the host.
 
 use std::process::Command;
 
@@ -11,11 +11,14 @@ for file in /etc/hosts /etc/resolv.conf; do [ ! -f $file ] || cp $file "$0/etc";
 mount -t overlay -o "lowerdir=/etc,upperdir=$0/etc,workdir=$0/work" overlay /etc
 for home in /home/*; do [ ! -d "$home" ] || { mkdir "$0$home"; mount --rbind "$home" "$0$home"; }; done
 mount --rbind "$0/home" /home
+mkdir -m 755 "$0/lib" "$0/lib-work"
+mount -t overlay -o "lowerdir=/var/lib,upperdir=$0/lib,workdir=$0/lib-work" overlay /var/lib
+rm -rf /var/lib/grid-packages
 exec "$@""#;
 
-/// Runs the rest of the test in a mount namespace with its own `/etc` and `/home`. Needs root.
+/// Runs the rest of the test in a mount namespace with its own `/etc`, `/home` and `/var/lib`. Needs root.
 ///
-/// A test needs this if it creates a login, or pushes a service with `user`.
+/// A test needs this if it creates a login, pushes a service with `user`, or pretends to install a package.
 macro_rules! own_users {
     () => {
         if !$crate::support::users::are_own() {

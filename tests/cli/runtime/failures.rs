@@ -142,6 +142,7 @@ fn a_push_restores_the_same_release_of_a_deleted_or_damaged_runtime() {
 #[test]
 fn a_missing_libatomic_is_installed_and_another_library_is_named() {
     require!("root", "curl");
+    own_users!();
     let (mut bench, mirror) = before_change("node = '92'");
     let log = bench.path("apt.log").display().to_string();
     bench.add_program("apt-get", &format!("echo \"$*\" >>{log}"));
