@@ -49,7 +49,12 @@ pub(crate) struct ExecRequest {
 #[derive(Debug)]
 pub(crate) enum ExecEvent {
     /// Whole lines of standard output or standard error, without the last newline. A truncated line comes alone.
-    Output { lines: String, truncated: bool },
+    Output {
+        lines: String,
+        truncated: bool,
+        /// Whether bytes that are not UTF-8 were replaced.
+        is_binary: bool,
+    },
     /// The service's next version will wait for files that the command has left.
     Warning(String),
     /// The exit code. This is a machine's last event.
@@ -251,21 +256,24 @@ impl Job<'_, '_> {
         loop {
             match lines.next(link, 0, started + GRACE).map_err(lost)? {
                 None => return Err(disconnected(link, false)),
-                Some(line) if line == READY => {
+                Some((line, _)) if line == READY => {
                     started = Instant::now();
                     upload(link, &script, started + GRACE).map_err(lost)?;
                 }
-                Some(line) if line.starts_with(&mark) => break,
+                Some((line, _)) if line.starts_with(&mark) => break,
                 // Printed by the login's start-up files.
                 Some(_) => {}
             }
         }
         let deadline = started + timeout + GRACE;
-        while let Some(line) = lines.next(link, MAX_LINE_BYTES, deadline).map_err(lost)? {
+        while let Some((line, is_binary)) =
+            lines.next(link, MAX_LINE_BYTES, deadline).map_err(lost)?
+        {
             if line.contains('\n') {
                 emit(ExecEvent::Output {
                     lines: line,
                     truncated: false,
+                    is_binary,
                 });
                 continue;
             }
@@ -275,6 +283,7 @@ impl Job<'_, '_> {
                 emit(ExecEvent::Output {
                     lines: kept.to_owned(),
                     truncated: !dropped.is_empty(),
+                    is_binary,
                 });
             }
             match (result.trim().split_once(' '), &mut self.terminal) {
@@ -330,13 +339,13 @@ struct LineReader {
 
 impl LineReader {
     /// The lines that have arrived, within `block_bytes` and before any marker, or else the next line. An overlong one
-    /// lacks its middle. `None` at the end of the stream.
+    /// lacks its middle. The flag tells that they are not UTF-8. `None` at the end of the stream.
     fn next(
         &mut self,
         link: &mut dyn Link,
         block_bytes: usize,
         deadline: Instant,
-    ) -> io::Result<Option<String>> {
+    ) -> io::Result<Option<(String, bool)>> {
         loop {
             let block = self.pending.get(..block_bytes).unwrap_or(&self.pending);
             let marker = memchr::memchr(MARKER_START, block);
@@ -346,8 +355,8 @@ impl LineReader {
                 let bytes = self.pending.get(..end).unwrap_or_default();
                 // The strict conversion is much faster.
                 let text = str::from_utf8(bytes).map_or_else(
-                    |_| String::from_utf8_lossy(bytes).into_owned(),
-                    str::to_owned,
+                    |_| (String::from_utf8_lossy(bytes).into_owned(), true),
+                    |text| (text.to_owned(), false),
                 );
                 self.pending.drain(..=end);
                 return Ok(Some(text));

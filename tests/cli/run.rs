@@ -47,6 +47,19 @@ fn a_command_runs_once_with_its_input_and_exit_code_and_secrets_are_redacted() {
 }
 
 #[test]
+fn a_replacement_character_in_a_shared_log_is_not_taken_for_binary_data() {
+    let bench = one_service("");
+    bench.grid(&["push", "--all"]).exits(0);
+    for (escapes, code) in [(r"caf\357\277\275\n", 0), (r"caf\351\n", 4)] {
+        let log = std::fs::File::create(bench.path("log")).unwrap();
+        let mut run = bench.command(&["run", "app", "--", "printf", escapes]);
+        run.stdout(log.try_clone().unwrap()).stderr(log);
+        assert_eq!(run.status().unwrap().code(), Some(code), "{escapes}");
+        assert!(bench.read("log").starts_with("caf\u{fffd}\n"));
+    }
+}
+
+#[test]
 fn a_redirected_dump_has_no_errors_and_only_a_file_gets_its_secrets() {
     let bench = one_service(
         "env.KEY = '{{ secrets.key }}'\n[secrets]\nkey = { command = ['echo', 'postgres:Qx7+Zk9'] }",

@@ -60,10 +60,15 @@ impl<'a> EventPrinter<'a> {
         }
         if self.printed.is_ok() {
             self.printed = match event {
-                ExecEvent::Output { lines, truncated } if self.ui.json => {
-                    self.print_json(&node, &lines, truncated)
-                }
-                ExecEvent::Output { lines, truncated } => {
+                ExecEvent::Output {
+                    lines, truncated, ..
+                } if self.ui.json => self.print_json(&node, &lines, truncated),
+                ExecEvent::Output {
+                    lines,
+                    truncated,
+                    is_binary,
+                } => {
+                    self.is_altered |= is_binary;
                     self.print_block(&node, &lines, truncated)
                 }
                 ExecEvent::Warning(text) => {
@@ -142,7 +147,7 @@ impl<'a> EventPrinter<'a> {
             let masked = redact::keys(text.trim_end_matches('\r'));
             masked.split('\t').map(clean).collect::<Vec<_>>().join("\t")
         };
-        self.is_altered |= shown != line || line.contains(char::REPLACEMENT_CHARACTER);
+        self.is_altered |= shown != line;
         shown.into()
     }
 
