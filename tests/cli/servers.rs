@@ -138,6 +138,28 @@ fn an_earlier_build_with_a_stale_virtualenv_is_reported_and_built_again() {
 }
 
 #[test]
+fn a_delivered_file_that_changes_during_a_build_for_a_new_system_is_unsaved_data() {
+    let bench = one_service(
+        "files = [{ path = '.', source = 'app/' }]\napply = ['true']\n\
+         build = ['sh', '-c', 'if [ -e bundle ]; then echo order >>db.json; fi; date +%N | tee bundle >assets.json']",
+    );
+    for name in ["code", "db.json", "assets.json"] {
+        bench.file(&format!("app/{name}"), "v1");
+    }
+    bench.grid(&["push", "m"]).exits(0);
+    // File times have the resolution of a clock tick.
+    std::thread::sleep(std::time::Duration::from_millis(50));
+    bench.file("m/current/.service.app.system", "debian1\n");
+    let rebuilt = bench.grid(&["push", "m"]).exits(0);
+    rebuilt.prints("app: it was built for another system");
+
+    bench.file("app/code", "v2");
+    let output = bench.grid(&["push", "m"]).exits(4).prints("db.json").all();
+    assert!(!output.contains("assets.json"), "{output}");
+    assert_eq!(bench.read("m/current/services/app/db.json"), "v1order\n");
+}
+
+#[test]
 fn the_output_of_a_build_for_a_new_system_is_not_unsaved_data() {
     let bench = one_service(
         "files = [{ path = 'code', content = 'v1' }]\napply = ['true']\n\

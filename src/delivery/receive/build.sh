@@ -79,6 +79,11 @@ find_rewritten_files() {
 	drift=$(print_modified "$releases/$new" "$releases/$new/sums" "$files")$nl
 }
 
+# Prints a stamp for each delivered file that the last build left unchanged. Only the application can have changed it.
+print_source_stamps() {
+	print_difference "$(sed -n "s,^.\{68\}services/$svc/,,p" "$releases/$new/sums")" "$(cat "$record.rewritten" 2>/dev/null)" |
+		sed 's,^,- - - ./,'
+}
 # Runs `build` once per directory.
 build_service() {
 	local script="$releases/$new/commands/$svc/build" path earlier is_deployed="" status=0
@@ -95,7 +100,7 @@ build_service() {
 	# A deployed directory is built again after a system upgrade. Its application keeps writing meanwhile.
 	! earlier=$(print_application_stamps) || is_deployed=1
 	run_slow_step build "$script" "$directory" || status=1
-	[ -z "$is_deployed" ] || record_rewritten_output "$earlier"
+	[ -z "$is_deployed" ] || record_rewritten_output "$earlier$nl$(print_source_stamps)"
 	unset GRID_CACHE
 	explain_rebuild
 	[ -w "$directory" ] || chmod u+rwx "$directory"
