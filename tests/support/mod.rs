@@ -15,8 +15,11 @@ pub mod secret_search;
 pub mod site;
 pub mod team;
 
+use std::io::{BufReader, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+
+const CTRL_D: &[u8] = b"\x04";
 
 /// A folder with a mesh in it.
 pub struct Bench {
@@ -173,8 +176,18 @@ impl Bench {
             .env("USER", user)
             .env("SHELL", "/bin/sh")
             .env("TERM", "dumb");
-        let output = terminal.output().expect("`script` of util-linux");
-        let text = String::from_utf8(output.stdout).unwrap();
+        let piped = terminal.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = piped.spawn().expect("`script` of util-linux");
+        let (mut keys, mut shown) = (child.stdin.take().unwrap(), Vec::new());
+        for byte in BufReader::new(child.stdout.take().unwrap()).bytes() {
+            shown.push(byte.unwrap());
+            // grid discards the keys that precede its question.
+            if shown.ends_with(b"[y/N] ") {
+                keys.write_all(CTRL_D).unwrap();
+            }
+        }
+        child.wait().unwrap();
+        let text = String::from_utf8(shown).unwrap();
         let path = self.dir.path().to_str().unwrap();
         text.replace("\r\n", "\n").replace(path, "/home/maria/ops")
     }
