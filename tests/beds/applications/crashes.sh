@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: a failed start, check or overlap shows the output of its own run, and a crash loop ends the wait
 # needs: root ip nsenter cgroup2 curl bare rust-date
+# slow
 # all: debian-12
 # shellcheck source=tests/beds/support/bed.sh
 . "$(dirname "$0")/../support/bed.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: services share a domain by path without a failed request; wildcards, visitors' addresses and the manual's rules work
 # needs: root ip nsenter cgroup2 curl openssl python3 bare
+# slow
 # all: moves debian-12
 #
 # `moves` renames and moves the services, deploys in waves and replaces the balancer, all with `encrypt`.
