@@ -197,6 +197,15 @@ fn a_deploy_from_an_older_clone_brings_no_replaced_secret_back() {
     commit_secret("clone", "key-three");
     run("clone", "push atlas").exits(0);
     assert!(delivered().contains("key-three"), "{}", delivered());
+
+    // Another checkout has brought the former value back, which must not lock out the new one.
+    commit_secret("clone", "key-four");
+    run("clone", "push --keep-versions").exits(0);
+    commit_secret("origin", "key-three");
+    run("origin", "push --keep-versions --older").exits(0);
+    assert!(delivered().contains("key-three"), "{}", delivered());
+    run("clone", "push atlas").exits(0);
+    assert!(delivered().contains("key-four"), "{}", delivered());
 }
 
 #[test]

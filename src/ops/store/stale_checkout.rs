@@ -56,7 +56,9 @@ pub(crate) fn would_revert_secret(
             .zip(secrets.current(name))
             .is_some_and(|(all, own)| {
                 let held: BTreeSet<_> = deployed.digests_of(name).flatten().collect();
-                all.contains(&own) && held != BTreeSet::from([own])
+                // Once a replaced value is back on the machines, grid cannot tell which one is intended.
+                let has_returned = !held.is_empty() && held.iter().all(|one| all.contains(one));
+                all.contains(&own) && !has_returned
             })
     };
     Ok(file_secrets(loaded).any(is_replaced).then_some(superseded))
