@@ -133,6 +133,9 @@ fn failed_sync_leaves_the_machine_uncertain_without_a_rollback() {
         let bench = mesh(&format!(
             "{setting}\n[services.app]\nnode = 'atlas'\napply = ['sh', '-c', 'echo x >>../../../../applies']\n"
         ));
+        // With its root on another file system than /etc, as /tmp may be, a machine repeats `apply` until a sync succeeds.
+        let root = tempfile::tempdir_in("/var/tmp").unwrap();
+        std::os::unix::fs::symlink(root.path(), bench.path("machine")).unwrap();
         for _ in 0..2 {
             push_with_sync(&bench, instead).exits(4).prints(cause);
             bench.grid(&["status"]).prints("uncertain");
