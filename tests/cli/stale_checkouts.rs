@@ -199,10 +199,11 @@ fn a_deploy_from_an_older_clone_brings_no_replaced_secret_back() {
     assert!(delivered().contains("key-three"), "{}", delivered());
 
     // Another checkout has brought the former value back, which must not lock out the new one.
+    clones.git("origin", "pull ../clone");
     commit_secret("clone", "key-four");
     run("clone", "push --keep-versions").exits(0);
     commit_secret("origin", "key-three");
-    run("origin", "push --keep-versions --older").exits(0);
+    run("origin", "push --keep-versions").exits(0);
     assert!(delivered().contains("key-three"), "{}", delivered());
     run("clone", "push atlas").exits(0);
     assert!(delivered().contains("key-four"), "{}", delivered());
