@@ -18,9 +18,23 @@ use crate::support::requirements::tool_program;
 
 const DEADLINE: Duration = Duration::from_secs(120);
 const TIES: &str = include_str!("../../src/compose/web/ties.sh");
-/// Precedes the action, and gives it the time in a request's `x-seconds`.
-const CLOCK: &str = "math.randomseed(1)
-local seconds = 0
+/// Precedes the action, and gives it the time in a request's `x-seconds`, fixed random numbers and a fixed order of
+/// servers. Under HAProxy, a `math.randomseed` at load time does not make the runs repeat.
+const CLOCK: &str = "local seconds, state = 0, 1
+local function random()
+    state = state * 6364136223846793005 + 1442695040888963407
+    return (state >> 11) / 2 ^ 53
+end
+local math = setmetatable({ random = random }, { __index = math })
+local function pairs(map)
+    local keys, index = {}, 0
+    for key in next, map do table.insert(keys, key) end
+    table.sort(keys)
+    return function()
+        index = index + 1
+        return keys[index], map[keys[index]]
+    end
+end
 local core = setmetatable({ now = function() return { sec = seconds } end }, { __index = core })
 core.register_action('set-clock', { 'http-req' }, function(txn) seconds = txn.f:req_hdr_val('x-seconds') end)
 ";
