@@ -27,12 +27,12 @@ local function random()
 end
 local math = setmetatable({ random = random }, { __index = math })
 local function pairs(map)
-    local keys, index = {}, 0
-    for key in next, map do table.insert(keys, key) end
+    local keys, values, index = {}, {}, 0
+    for key, value in _G.pairs(map) do keys[#keys + 1], values[key] = key, value end
     table.sort(keys)
     return function()
         index = index + 1
-        return keys[index], map[keys[index]]
+        return keys[index], values[keys[index]]
     end
 end
 local core = setmetatable({ now = function() return { sec = seconds } end }, { __index = core })
