@@ -81,8 +81,10 @@ find_rewritten_files() {
 
 # Prints a stamp for each delivered file that the last build left unchanged. Only the application can have changed it.
 print_source_stamps() {
-	print_difference "$(sed -n "s,^.\{68\}services/$svc/,,p" "$releases/$new/sums")" "$(cat "$record.rewritten" 2>/dev/null)" |
-		sed 's,^,- - - ./,'
+	local delivered rewritten
+	delivered=$(sed -n "s,^.\{68\}services/$svc/,,p" "$releases/$new/sums")
+	rewritten=$(cat "$record.rewritten" 2>/dev/null)
+	print_difference "$delivered" "$rewritten" | sed 's,^,- - - ./,'
 }
 # Runs `build` once per directory.
 build_service() {
