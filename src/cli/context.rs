@@ -56,6 +56,8 @@ pub struct Context {
     basis: Basis,
     /// Set once the errors of a checkout that the command can do without are printed.
     shown_errors: OnceLock<()>,
+    /// Set once the secrets that the checkout would have reverted are printed.
+    shown_kept_secrets: OnceLock<()>,
     store_dir: Option<PathBuf>,
     store: location::StoreAccess,
     access: recipients::AccessState,
@@ -123,6 +125,7 @@ impl Context {
             source_need: SourceNeed::Required,
             basis: Basis::Checkout,
             shown_errors: OnceLock::new(),
+            shown_kept_secrets: OnceLock::new(),
             first_couriers: None,
             activity: Arc::default(),
             interrupted: None,

@@ -25,8 +25,8 @@ pub(crate) use data_records::update_records;
 pub(crate) use deployed::deployed_machine;
 pub(crate) use identity::IdentityLoader;
 pub(crate) use stale_checkout::{
-    MAX_JOURNAL_ENTRIES, record_checkout, record_replaced_secrets, superseded_by,
-    would_revert_secret,
+    MAX_JOURNAL_ENTRIES, keep_deployed_secrets, record_checkout, record_replaced_secrets,
+    superseded_by, would_revert_secret,
 };
 
 /// A store opened for writing, with the declaration as read under the mesh lock.

@@ -151,11 +151,11 @@ impl Deployed {
                 for &secret in secrets {
                     let digest = |note: &Note| note.secrets.get(secret).copied().flatten();
                     let values = earlier.and_then(digest).zip(digest(note));
-                    let Some((old, _)) = values.filter(|(old, new)| old != new) else {
+                    let Some((old, new)) = values.filter(|(old, new)| old != new) else {
                         continue;
                     };
                     let replaced = self.replaced_secrets.entry(secret.clone()).or_default();
-                    replaced.retain(|one| *one != old);
+                    replaced.retain(|one| ![old, new].contains(one));
                     replaced.push(old);
                     replaced.drain(..replaced.len().saturating_sub(KEPT_VALUES));
                     has_replaced = true;

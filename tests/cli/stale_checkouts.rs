@@ -92,6 +92,28 @@ impl Clones {
 
     /// Pushes, then checks the exit code and the files on the machine.
     #[track_caller]
+    fn run(&self, clone: &str, command: &str) -> Seen {
+        let command = format!("--mesh {clone}/ops {command}");
+        let arguments: Vec<_> = command.split(' ').collect();
+        self.bench.grid_with(("GRID_STORE", "store"), &arguments)
+    }
+
+    fn commit_secret(&self, clone: &str, value: &str) {
+        let text = self.bench.read("../config/grid/identity.txt");
+        let identity: age::x25519::Identity =
+            text.lines().find_map(|line| line.parse().ok()).unwrap();
+        let sealed = age::encrypt(&identity.to_public(), value.as_bytes()).unwrap();
+        std::fs::write(self.bench.path(clone).join("ops/pay.age"), sealed).unwrap();
+        self.git(clone, "add ops/pay.age");
+        self.git(clone, "commit -am secret");
+    }
+
+    #[track_caller]
+    fn assert_secret(&self, value: &str) {
+        let delivered = self.bench.read("machine/current/services/web/web.env");
+        assert!(delivered.contains(value), "{delivered}");
+    }
+
     fn push(&self, clone: &str, code: i32, deployed: &str) {
         let arguments = ["--mesh", &format!("{clone}/ops"), "push", "atlas"];
         self.bench
@@ -160,53 +182,67 @@ fn an_emergency_command_is_not_the_push_that_later_checkouts_are_compared_with()
 fn a_deploy_from_an_older_clone_brings_no_replaced_secret_back() {
     require!("git");
     let clones = Clones::new();
-    let run = |clone: &str, command: &str| {
-        let command = format!("--mesh {clone}/ops {command}");
-        let arguments: Vec<_> = command.split(' ').collect();
-        clones.bench.grid_with(("GRID_STORE", "store"), &arguments)
-    };
-    let delivered = || clones.bench.read("machine/current/services/web/web.env");
-    let commit_secret = |clone: &str, value: &str| {
-        let text = clones.bench.read("../config/grid/identity.txt");
-        let identity: age::x25519::Identity =
-            text.lines().find_map(|line| line.parse().ok()).unwrap();
-        let sealed = age::encrypt(&identity.to_public(), value.as_bytes()).unwrap();
-        std::fs::write(clones.bench.path(clone).join("ops/pay.age"), sealed).unwrap();
-        clones.git(clone, "add ops/pay.age");
-        clones.git(clone, "commit -am secret");
-    };
     let secret = "[secrets.pay]\nfile = 'pay.age'\n[services.web]\nenv.PAY = '{{ secrets.pay }}'";
     clones.push("origin", 0, "web1 db1 page1");
     clones.edit("origin", "[services.web]", secret);
-    commit_secret("origin", "key-one");
+    clones.commit_secret("origin", "key-one");
     clones.push("origin", 0, "web1 db1 page1");
     clones.git("clone", "pull");
-    commit_secret("origin", "key-two");
-    run("origin", "push --keep-versions").exits(0);
+    clones.commit_secret("origin", "key-two");
+    clones.run("origin", "push --keep-versions").exits(0);
 
-    run("clone", "plan").exits(7);
-    run("clone", "push atlas").exits(7);
-    assert!(delivered().contains("key-two"), "{}", delivered());
+    clones.run("clone", "plan").exits(7);
+    clones.run("clone", "push atlas").exits(7);
+    clones.assert_secret("key-two");
 
     // The earlier version reads no secret.
-    run("origin", "rollback web").exits(0);
-    run("origin", "rollback web --end").exits(0);
-    run("clone", "push atlas").exits(7);
+    clones.run("origin", "rollback web").exits(0);
+    clones.run("origin", "rollback web --end").exits(0);
+    clones.run("clone", "push atlas").exits(7);
 
     clones.git("clone", "pull");
-    commit_secret("clone", "key-three");
-    run("clone", "push atlas").exits(0);
-    assert!(delivered().contains("key-three"), "{}", delivered());
+    clones.commit_secret("clone", "key-three");
+    clones.run("clone", "push atlas").exits(0);
+    clones.assert_secret("key-three");
+}
 
-    // Another checkout has brought the former value back, which must not lock out the new one.
-    clones.git("origin", "pull ../clone");
-    commit_secret("clone", "key-four");
-    run("clone", "push --keep-versions").exits(0);
-    commit_secret("origin", "key-three");
-    run("origin", "push --keep-versions").exits(0);
-    assert!(delivered().contains("key-three"), "{}", delivered());
-    run("clone", "push atlas").exits(0);
-    assert!(delivered().contains("key-four"), "{}", delivered());
+#[test]
+fn an_emergency_command_from_an_older_clone_keeps_a_replaced_secret() {
+    require!("git");
+    for (command, web) in [
+        ("rollback web", "web1"),
+        ("push --keep-versions", "web2"),
+        ("restart web", "web2"),
+    ] {
+        let clones = Clones::new();
+        clones.push("origin", 0, "web1 db1 page1");
+        let secret = "[secrets.pay]\nfile = 'pay.age'\n[services.web]\napply = ['true']\nenv.PAY = '{{ secrets.pay }}'";
+        clones.edit("origin", "[services.web]", secret);
+        clones.commit_secret("origin", "key-one");
+        clones.push("origin", 0, "web1 db1 page1");
+        clones.commit("origin", "web1", "web2");
+        clones.push("origin", 0, "web2 db1 page1");
+        clones.git("clone", "pull");
+        clones.commit_secret("origin", "key-two");
+        clones.run("origin", "push --keep-versions").exits(0);
+
+        let seen = clones.run("clone", command).exits(0);
+        assert_eq!(seen.stderr().matches("checkout's value of pay").count(), 1);
+        clones.assert_secret("key-two");
+        assert_eq!(clones.bench.read("machine/current/services/web/a"), web);
+        clones.run("clone", "push atlas").exits(7);
+
+        // A later commit returns to the former value on purpose, which makes the newer value the replaced one.
+        clones.git("clone", "pull");
+        clones.git("origin", "revert --no-edit HEAD");
+        clones.run("origin", "push --keep-versions").exits(0);
+        clones.assert_secret("key-one");
+        clones
+            .run("clone", command.replace("rollback", "restart").as_str())
+            .exits(0);
+        clones.run("clone", "push atlas").exits(7);
+        clones.assert_secret("key-one");
+    }
 }
 
 #[test]

@@ -9,8 +9,11 @@ use crate::cli::exit::CommandError;
 use crate::cli::ui::Line;
 use crate::compose::sources::Sources;
 use crate::mesh::{CheckoutState, Loaded, SourceNeed};
-use crate::ops::store::{Basis, Reading, superseded_by};
+use crate::ops::git::GitCheckout;
+use crate::ops::store::{Basis, Reading, keep_deployed_secrets, superseded_by};
 use crate::store::{MeshStore, State};
+use crate::types::SecretName;
+use crate::types::text::short_list;
 
 impl Context {
     /// Chooses the mesh of each later `reading` and `writing`.
@@ -62,21 +65,35 @@ impl Context {
             let recipients = store.keep_recipients()?;
             reading.sealed_for = store.to_be_sealed_for(&recipients);
         }
-        let declaration = (folder, &mut reading.loaded);
+        let declaration = (folder, &mut reading.loaded, git);
         self.apply_basis(declaration, (&reading.state, store), is_superseded)
     }
 
     pub(super) fn apply_basis(
         &self,
-        (folder, loaded): (&Utf8Path, &mut Loaded),
+        (folder, loaded, git): (&Utf8Path, &mut Loaded, Option<&GitCheckout>),
         (state, store): (&State, &mut MeshStore),
         is_superseded: bool,
     ) -> Result<(), CommandError> {
         if !self.basis.is_checkout() {
             let sources: Arc<dyn Sources> = self.sources_of(folder, loaded, &[]);
+            if !is_superseded {
+                let checkout = (folder, &mut *loaded, git);
+                let kept = keep_deployed_secrets(checkout, (state, store), &*sources)?;
+                self.report_kept_secrets(&kept);
+            }
             (self.basis).apply((folder, loaded), (state, store), &sources, is_superseded)?;
         }
         self.check_errors(loaded)
+    }
+
+    fn report_kept_secrets(&self, names: &[SecretName]) {
+        if !names.is_empty() && self.shown_kept_secrets.set(()).is_ok() {
+            let names = short_list(names);
+            self.ui.stderr_printer()(&Line::note(format!(
+                "a later push has replaced this checkout's value of {names}, so the deployed value is used; update the checkout"
+            )));
+        }
     }
 
     /// The errors in the checkout's services stop a command only if it has no deployed mesh, or needs all machines.

@@ -159,7 +159,7 @@ impl Context {
         self.report_recipients(&mut writing, &update)?;
         self.print_warnings(&writing.store);
         self.apply_basis(
-            (&writing.folder, &mut writing.loaded),
+            (&writing.folder, &mut writing.loaded, writing.git.as_ref()),
             (&writing.state, &mut writing.store),
             writing.superseded.is_some(),
         )?;

@@ -1,6 +1,6 @@
 //! Detects whether a later push superseded the local declaration.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use camino::Utf8Path;
 use jiff::Timestamp;
@@ -31,37 +31,68 @@ pub(crate) fn superseded_by(
     compare(directory, loaded, git, store, false)
 }
 
-/// Reports a later push without code that has replaced this checkout's value of a secret. Being older is not enough,
-/// since that push may have come from any branch. Only deploys are refused, so that no emergency is blocked.
+/// Reports the push whose secret a deploy from this checkout would revert.
 pub(crate) fn would_revert_secret(
+    checkout: (&Utf8Path, &Loaded, Option<&GitCheckout>),
+    stored: (&State, &mut MeshStore),
+    sources: &dyn Sources,
+) -> Result<Option<Superseded>, StoreError> {
+    Ok(find_former_secrets(checkout, stored, sources)?.map(|former| former.replaced_by))
+}
+
+/// Gives `loaded` the deployed copy of each secret that it would revert, and returns their names. An emergency can then
+/// go on, where a deploy is refused.
+pub(crate) fn keep_deployed_secrets(
+    (directory, loaded, git): (&Utf8Path, &mut Loaded, Option<&GitCheckout>),
+    stored: (&State, &mut MeshStore),
+    sources: &dyn Sources,
+) -> Result<Vec<SecretName>, StoreError> {
+    let former = find_former_secrets((directory, loaded, git), stored, sources)?;
+    let copies = former.map(|former| former.copies).unwrap_or_default();
+    let names = copies.keys().cloned().collect();
+    loaded.mesh.secrets.extend(copies);
+    Ok(names)
+}
+
+struct FormerSecrets {
+    replaced_by: Superseded,
+    /// The deployed sources of those secrets.
+    copies: BTreeMap<SecretName, SecretSource>,
+}
+
+/// Finds the secrets whose value in this checkout a later push without code has replaced. Being older is not enough,
+/// since that push may have come from any branch.
+fn find_former_secrets(
     (directory, loaded, git): (&Utf8Path, &Loaded, Option<&GitCheckout>),
     (state, store): (&State, &mut MeshStore),
     sources: &dyn Sources,
-) -> Result<Option<Superseded>, StoreError> {
+) -> Result<Option<FormerSecrets>, StoreError> {
     if file_secrets(loaded).next().is_none() {
         return Ok(None);
     }
-    let Some(superseded) = compare(directory, loaded, git, store, true)? else {
+    let Some(replaced_by) = compare(directory, loaded, git, store, true)? else {
         return Ok(None);
     };
-    let (mesh, deployed) = (&loaded.mesh, Record::load(state)?.deployed);
+    let (mesh, mut deployed) = (&loaded.mesh, Record::load(state)?.deployed);
     let secrets = CurrentSecrets {
         mesh,
         state,
         sources,
     };
-    let is_replaced = |name| {
-        let replaced = deployed.replaced_secrets.get(name);
-        replaced
-            .zip(secrets.current(name))
-            .is_some_and(|(all, own)| {
-                let held: BTreeSet<_> = deployed.digests_of(name).flatten().collect();
-                // Once a replaced value is back on the machines, grid cannot tell which one is intended.
-                let has_returned = !held.is_empty() && held.iter().all(|one| all.contains(one));
-                all.contains(&own) && !has_returned
-            })
+    let is_replaced = |name: &&SecretName| {
+        let replaced = deployed.replaced_secrets.get(*name);
+        replaced.is_some_and(|all| {
+            let held: BTreeSet<_> = deployed.digests_of(name).flatten().collect();
+            let own = secrets.current(name);
+            own.is_some_and(|own| all.contains(&own) && held != BTreeSet::from([own]))
+        })
     };
-    Ok(file_secrets(loaded).any(is_replaced).then_some(superseded))
+    let names: BTreeSet<_> = file_secrets(loaded).filter(is_replaced).collect();
+    deployed.secrets.retain(|name, _| names.contains(name));
+    Ok((!names.is_empty()).then_some(FormerSecrets {
+        replaced_by,
+        copies: deployed.secrets,
+    }))
 }
 
 /// Records the values of secrets that a push without code has just replaced. Returns whether there are any.
