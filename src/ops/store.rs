@@ -3,6 +3,7 @@
 mod basis;
 mod data_records;
 mod deployed;
+mod former_secrets;
 mod identity;
 pub(crate) mod import;
 pub(crate) mod ownership;
@@ -23,11 +24,11 @@ use crate::types::{Era, StoreId};
 pub(crate) use basis::Basis;
 pub(crate) use data_records::update_records;
 pub(crate) use deployed::deployed_machine;
-pub(crate) use identity::IdentityLoader;
-pub(crate) use stale_checkout::{
-    MAX_JOURNAL_ENTRIES, keep_deployed_secrets, record_checkout, record_replaced_secrets,
-    superseded_by, would_revert_secret,
+pub(crate) use former_secrets::{
+    drop_undelivered_secrets, find_former_secrets, record_replaced_secrets,
 };
+pub(crate) use identity::IdentityLoader;
+pub(crate) use stale_checkout::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
 
 /// A store opened for writing, with the declaration as read under the mesh lock.
 #[derive(Debug)]

@@ -206,8 +206,8 @@ pub struct DeployOptions {
     pub(crate) data: DataOptions,
     /// Whether the names of images keep their stored IDs, as they must for a rollback or a restart.
     pub(crate) keeps_image_names: bool,
-    /// Whether an image may replace one of the same name that was created later.
-    pub(crate) allows_older_images: bool,
+    /// `--older`: an image may replace a later one of the same name, and a secret may return to a replaced value.
+    pub(crate) allows_older: bool,
     /// Whether the site daemons of the named machines are restarted.
     pub(crate) restarts_site_daemons: bool,
     /// Whether the named machines are those of `--all`.

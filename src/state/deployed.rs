@@ -165,6 +165,20 @@ impl Deployed {
         has_replaced
     }
 
+    /// Returns to the copies from `before` of those `secrets` whose instances have no new value. Returns whether one differed.
+    pub fn restore_copies(&mut self, before: &Self, secrets: &[&SecretName]) -> bool {
+        let mut has_restored = false;
+        for &secret in secrets {
+            let earlier: BTreeSet<_> = before.digests_of(secret).collect();
+            let has_new_value = self.digests_of(secret).any(|one| !earlier.contains(&one));
+            if let Some(copy) = before.secrets.get(secret).filter(|_| !has_new_value) {
+                let attempted = self.secrets.insert(secret.clone(), copy.clone());
+                has_restored |= attempted.as_ref() != Some(copy);
+            }
+        }
+        has_restored
+    }
+
     /// Takes in the releases that the machines have acknowledged. Returns the services whose entry has changed.
     pub fn acknowledge(&mut self, fleet: &Fleet) -> BTreeSet<ServiceName> {
         let mut changed = BTreeSet::new();

@@ -90,20 +90,43 @@ impl Clones {
         self.bench.seen(command.output().unwrap(), &arguments)
     }
 
-    /// Pushes, then checks the exit code and the files on the machine.
-    #[track_caller]
     fn run(&self, clone: &str, command: &str) -> Seen {
-        let command = format!("--mesh {clone}/ops {command}");
-        let arguments: Vec<_> = command.split(' ').collect();
-        self.bench.grid_with(("GRID_STORE", "store"), &arguments)
+        self.run_as("maria", clone, command)
     }
 
-    fn commit_secret(&self, clone: &str, value: &str) {
+    fn run_as(&self, user: &str, clone: &str, command: &str) -> Seen {
+        let command = format!("--mesh {clone}/ops {command}");
+        let arguments: Vec<_> = command.split(' ').collect();
+        let mut command = self.bench.command(&arguments);
+        command.env("GRID_STORE", "store").env("USER", user);
+        self.bench.seen(command.output().unwrap(), &arguments)
+    }
+
+    /// Deploys two versions of `web` with the secret `key-one`, and updates `clone`. `apply` fails on `key-bad`.
+    fn with_secret() -> Self {
+        let clones = Self::new();
+        let secret = "[secrets.pay]\nfile = 'pay.age'\n[services.web]\nenv.PAY = '{{ secrets.pay }}'\n\
+            apply = ['sh', '-c', '! grep -q key-bad web.env']";
+        clones.push("origin", 0, "web1 db1 page1");
+        clones.edit("origin", "[services.web]", secret);
+        clones.commit_secret("origin", "key-one");
+        clones.push("origin", 0, "web1 db1 page1");
+        clones.commit("origin", "web1", "web2");
+        clones.push("origin", 0, "web2 db1 page1");
+        clones.git("clone", "pull");
+        clones
+    }
+
+    fn write_secret(&self, clone: &str, value: &str) {
         let text = self.bench.read("../config/grid/identity.txt");
         let identity: age::x25519::Identity =
             text.lines().find_map(|line| line.parse().ok()).unwrap();
         let sealed = age::encrypt(&identity.to_public(), value.as_bytes()).unwrap();
         std::fs::write(self.bench.path(clone).join("ops/pay.age"), sealed).unwrap();
+    }
+
+    fn commit_secret(&self, clone: &str, value: &str) {
+        self.write_secret(clone, value);
         self.git(clone, "add ops/pay.age");
         self.git(clone, "commit -am secret");
     }
@@ -114,6 +137,8 @@ impl Clones {
         assert!(delivered.contains(value), "{delivered}");
     }
 
+    /// Pushes, then checks the exit code and the files on the machine.
+    #[track_caller]
     fn push(&self, clone: &str, code: i32, deployed: &str) {
         let arguments = ["--mesh", &format!("{clone}/ops"), "push", "atlas"];
         self.bench
@@ -214,15 +239,7 @@ fn an_emergency_command_from_an_older_clone_keeps_a_replaced_secret() {
         ("push --keep-versions", "web2"),
         ("restart web", "web2"),
     ] {
-        let clones = Clones::new();
-        clones.push("origin", 0, "web1 db1 page1");
-        let secret = "[secrets.pay]\nfile = 'pay.age'\n[services.web]\napply = ['true']\nenv.PAY = '{{ secrets.pay }}'";
-        clones.edit("origin", "[services.web]", secret);
-        clones.commit_secret("origin", "key-one");
-        clones.push("origin", 0, "web1 db1 page1");
-        clones.commit("origin", "web1", "web2");
-        clones.push("origin", 0, "web2 db1 page1");
-        clones.git("clone", "pull");
+        let clones = Clones::with_secret();
         clones.commit_secret("origin", "key-two");
         clones.run("origin", "push --keep-versions").exits(0);
 
@@ -243,6 +260,53 @@ fn an_emergency_command_from_an_older_clone_keeps_a_replaced_secret() {
         clones.run("clone", "push atlas").exits(7);
         clones.assert_secret("key-one");
     }
+}
+
+#[test]
+fn a_push_that_records_the_older_clone_does_not_end_the_guard_of_a_secret() {
+    require!("git");
+    let clones = Clones::with_secret();
+    clones.commit_secret("origin", "key-two");
+    clones.run("origin", "push --keep-versions").exits(0);
+    clones
+        .run("clone", "push --keep-versions --network")
+        .exits(0);
+    clones.run("clone", "push --keep-versions").exits(0);
+    clones.run("clone", "plan").exits(7);
+    clones.assert_secret("key-two");
+
+    clones.run("clone", "push --keep-versions --older").exits(0);
+    clones.assert_secret("key-one");
+}
+
+#[test]
+fn a_secret_that_failed_to_deploy_does_not_block_an_older_clones_rollback() {
+    require!("git");
+    for push in ["push --keep-versions", "push atlas"] {
+        let clones = Clones::with_secret();
+        clones.commit_secret("origin", "key-two");
+        clones.run("origin", "push --keep-versions").exits(0);
+        clones.commit_secret("origin", "key-bad");
+        clones.run("origin", push).exits(4);
+        clones.run("clone", "rollback web").exits(0);
+        clones.assert_secret("key-two");
+        assert_eq!(clones.bench.read("machine/current/services/web/a"), "web1");
+    }
+}
+
+#[test]
+fn only_its_author_can_undo_an_uncommitted_secret() {
+    require!("git");
+    let clones = Clones::with_secret();
+    clones.write_secret("origin", "key-two");
+    clones.run("origin", "push --keep-versions").exits(0);
+    clones.run_as("omar", "clone", "push atlas").exits(7);
+    clones.run_as("omar", "clone", "rollback web").exits(0);
+    clones.assert_secret("key-two");
+
+    clones.git("origin", "checkout ops/pay.age");
+    clones.run("origin", "push --keep-versions").exits(0);
+    clones.assert_secret("key-one");
 }
 
 #[test]

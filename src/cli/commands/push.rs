@@ -147,6 +147,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let mut deploy_options = DeployOptions {
         resume: arguments.resume,
         delivers_network: arguments.network,
+        allows_older: arguments.older,
         ..DeployOptions::default()
     };
     if arguments.keep_versions {

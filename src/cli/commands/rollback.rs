@@ -63,6 +63,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             scope: Scope::KeepVersions {
                 rolled_back: rolled_back.collect(),
             },
+            allows_older: arguments.older,
             ..DeployOptions::default()
         };
         context.work_from(Basis::for_push(&arguments.service, &deploy));

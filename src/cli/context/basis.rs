@@ -10,7 +10,7 @@ use crate::cli::ui::Line;
 use crate::compose::sources::Sources;
 use crate::mesh::{CheckoutState, Loaded, SourceNeed};
 use crate::ops::git::GitCheckout;
-use crate::ops::store::{Basis, Reading, keep_deployed_secrets, superseded_by};
+use crate::ops::store::{Basis, Reading, find_former_secrets, superseded_by};
 use crate::store::{MeshStore, State};
 use crate::types::SecretName;
 use crate::types::text::short_list;
@@ -77,17 +77,21 @@ impl Context {
     ) -> Result<(), CommandError> {
         if !self.basis.is_checkout() {
             let sources: Arc<dyn Sources> = self.sources_of(folder, loaded, &[]);
-            if !is_superseded {
-                let checkout = (folder, &mut *loaded, git);
-                let kept = keep_deployed_secrets(checkout, (state, store), &*sources)?;
-                self.report_kept_secrets(&kept);
+            if !is_superseded && !self.basis.allows_older() {
+                let (checkout, author) = ((folder, &*loaded, git), self.holder("").who);
+                if let Some(former) =
+                    find_former_secrets(checkout, &author, (state, store), &*sources)?
+                {
+                    self.report_kept_secrets(former.copies.keys().collect());
+                    loaded.mesh.secrets.extend(former.copies);
+                }
             }
             (self.basis).apply((folder, loaded), (state, store), &sources, is_superseded)?;
         }
         self.check_errors(loaded)
     }
 
-    fn report_kept_secrets(&self, names: &[SecretName]) {
+    fn report_kept_secrets(&self, names: Vec<&SecretName>) {
         if !names.is_empty() && self.shown_kept_secrets.set(()).is_ok() {
             let names = short_list(names);
             self.ui.stderr_printer()(&Line::note(format!(

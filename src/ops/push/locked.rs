@@ -21,7 +21,8 @@ use crate::ops::lint::{push_warnings, servers_left_open};
 use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::private_sources;
 use crate::ops::store::{
-    Writing, record_checkout, record_replaced_secrets, update_records, would_revert_secret,
+    Writing, drop_undelivered_secrets, find_former_secrets, record_checkout,
+    record_replaced_secrets, update_records,
 };
 use crate::ops::swim_keys;
 use crate::ops::unfetched::Unfetched;
@@ -71,7 +72,8 @@ pub(crate) fn run_push<F: Frontend>(
     let (store, state) = (&mut writing.store, &writing.state);
     if delivers_versions && !request.allows_older {
         let checkout = (directory.as_path(), loaded, writing.git.as_ref());
-        refuse_superseded(would_revert_secret(checkout, (state, store), &*files)?)?;
+        let former = find_former_secrets(checkout, &frontend.author(), (state, store), &*files)?;
+        refuse_superseded(former.map(|former| former.replaced_by))?;
     }
     let mut rejected_hosts = RejectedHosts::default();
     if delivers_versions {
@@ -184,6 +186,9 @@ pub(crate) fn run_push<F: Frontend>(
     let result = pushed?;
     journaled?;
     replaced.transpose()?;
+    if result.verdict() != Verdict::Done {
+        drop_undelivered_secrets(&mut writing)?;
+    }
     // The store has caught up with the checkout, so a later recovery must start the deployed versions.
     if writing.state.deployments.data.is_outdated_import
         && request.purpose == Purpose::Deploy

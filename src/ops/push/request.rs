@@ -156,7 +156,7 @@ impl PushRequest {
             working_copy,
             checkout: loaded.checkout_state,
             keeps_image_names: self.deploy.keeps_image_names || !self.deploy.scope.is_everything(),
-            allows_older_images: self.allows_older,
+            allows_older: self.allows_older,
             keeps_all_versions: true,
             now: Some(jiff::Timestamp::now()),
             names_all: self.names_all(),

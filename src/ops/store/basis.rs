@@ -48,6 +48,10 @@ impl Basis {
         matches!(self, Self::Deployed { deploy, .. } if deploy.takes_network())
     }
 
+    pub fn allows_older(&self) -> bool {
+        matches!(self, Self::Deployed { deploy, .. } if deploy.allows_older)
+    }
+
     /// Puts this basis in place of the declared mesh of `loaded`, unless nothing is deployed.
     pub fn apply(
         &self,

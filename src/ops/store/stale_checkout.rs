@@ -1,20 +1,18 @@
 //! Detects whether a later push superseded the local declaration.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use camino::Utf8Path;
 use jiff::Timestamp;
 
 use super::Writing;
-use crate::compose::sources::Sources;
-use crate::mesh::{CheckoutState, FileContent, Loaded, SecretSource, this_version};
+use crate::mesh::{FileContent, Loaded, SecretSource, this_version};
 use crate::ops::git::{self, GitCheckout, GitRepository};
 use crate::push::{
-    CommitRelation, CurrentSecrets, Origin, Record, Superseded, compare_checkout, superseded,
-    superseded_branch, superseded_copy,
+    CommitRelation, Origin, Superseded, compare_checkout, superseded, superseded_branch,
+    superseded_copy,
 };
-use crate::store::{JournalRecord, MeshStore, State, Store as _, StoreError};
-use crate::types::SecretName;
+use crate::store::{JournalRecord, MeshStore, Store as _, StoreError};
 
 /// The number of journal entries searched for earlier pushes.
 pub(crate) const MAX_JOURNAL_ENTRIES: usize = 1000;
@@ -28,124 +26,32 @@ pub(crate) fn superseded_by(
     git: Option<&GitCheckout>,
     store: &mut MeshStore,
 ) -> Result<Option<Superseded>, StoreError> {
-    compare(directory, loaded, git, store, false)
-}
-
-/// Reports the push whose secret a deploy from this checkout would revert.
-pub(crate) fn would_revert_secret(
-    checkout: (&Utf8Path, &Loaded, Option<&GitCheckout>),
-    stored: (&State, &mut MeshStore),
-    sources: &dyn Sources,
-) -> Result<Option<Superseded>, StoreError> {
-    Ok(find_former_secrets(checkout, stored, sources)?.map(|former| former.replaced_by))
-}
-
-/// Gives `loaded` the deployed copy of each secret that it would revert, and returns their names. An emergency can then
-/// go on, where a deploy is refused.
-pub(crate) fn keep_deployed_secrets(
-    (directory, loaded, git): (&Utf8Path, &mut Loaded, Option<&GitCheckout>),
-    stored: (&State, &mut MeshStore),
-    sources: &dyn Sources,
-) -> Result<Vec<SecretName>, StoreError> {
-    let former = find_former_secrets((directory, loaded, git), stored, sources)?;
-    let copies = former.map(|former| former.copies).unwrap_or_default();
-    let names = copies.keys().cloned().collect();
-    loaded.mesh.secrets.extend(copies);
-    Ok(names)
-}
-
-struct FormerSecrets {
-    replaced_by: Superseded,
-    /// The deployed sources of those secrets.
-    copies: BTreeMap<SecretName, SecretSource>,
-}
-
-/// Finds the secrets whose value in this checkout a later push without code has replaced. Being older is not enough,
-/// since that push may have come from any branch.
-fn find_former_secrets(
-    (directory, loaded, git): (&Utf8Path, &Loaded, Option<&GitCheckout>),
-    (state, store): (&State, &mut MeshStore),
-    sources: &dyn Sources,
-) -> Result<Option<FormerSecrets>, StoreError> {
-    if file_secrets(loaded).next().is_none() {
-        return Ok(None);
-    }
-    let Some(replaced_by) = compare(directory, loaded, git, store, true)? else {
-        return Ok(None);
-    };
-    let (mesh, mut deployed) = (&loaded.mesh, Record::load(state)?.deployed);
-    let secrets = CurrentSecrets {
-        mesh,
-        state,
-        sources,
-    };
-    let is_replaced = |name: &&SecretName| {
-        let replaced = deployed.replaced_secrets.get(*name);
-        replaced.is_some_and(|all| {
-            let held: BTreeSet<_> = deployed.digests_of(name).flatten().collect();
-            let own = secrets.current(name);
-            own.is_some_and(|own| all.contains(&own) && held != BTreeSet::from([own]))
-        })
-    };
-    let names: BTreeSet<_> = file_secrets(loaded).filter(is_replaced).collect();
-    deployed.secrets.retain(|name, _| names.contains(name));
-    Ok((!names.is_empty()).then_some(FormerSecrets {
-        replaced_by,
-        copies: deployed.secrets,
-    }))
-}
-
-/// Records the values of secrets that a push without code has just replaced. Returns whether there are any.
-pub(crate) fn record_replaced_secrets(writing: &mut Writing) -> Result<bool, StoreError> {
-    let names: Vec<_> = file_secrets(&writing.loaded).collect();
-    if names.is_empty() || writing.loaded.checkout_state == CheckoutState::Outdated {
-        return Ok(false);
-    }
-    let state = writing.store.load()?;
-    let (before, mut record) = (Record::load(&writing.state)?, Record::load(&state)?);
-    let has_replaced = record.deployed.note_replaced(&before.deployed, &names);
-    if has_replaced {
-        writing.store.commit(&record.into_changes(&state))?;
-    }
-    Ok(has_replaced)
-}
-
-/// Only these are guarded. A `command` may read a vault, whose former value can return on purpose.
-fn file_secrets(loaded: &Loaded) -> impl Iterator<Item = &SecretName> {
-    loaded
-        .mesh
-        .secrets
-        .iter()
-        .filter_map(|(name, source)| matches!(source, SecretSource::AgeFile(_)).then_some(name))
-}
-
-/// `counts_secrets`: whether a push without code counts if it has changed a secret.
-fn compare(
-    directory: &Utf8Path,
-    loaded: &Loaded,
-    git: Option<&GitCheckout>,
-    store: &mut MeshStore,
-    counts_secrets: bool,
-) -> Result<Option<Superseded>, StoreError> {
-    let recent = compared_entries(store, RECENT_ENTRIES, counts_secrets)?;
+    let recent = compared_entries(store, RECENT_ENTRIES)?;
     let mut pushes = recent.iter().rev().map(|record| &record.entry);
     let last = pushes.find(|entry| entry.push.is_some());
-    let commit = git.map(|checkout| checkout.commit.clone());
-    let version = this_version();
     if last.is_some_and(|last| {
         last.declaration == Some(loaded.digest)
-            && last.commit == commit
-            && last.version == version.to_string()
+            && last.commit.as_ref() == git.map(|checkout| &checkout.commit)
+            && last.version == this_version().to_string()
     }) {
         return Ok(None); // the common case
     }
+    let journal = compared_entries(store, MAX_JOURNAL_ENTRIES)?;
+    superseded_in(&journal, (directory, loaded, git), store)
+}
+
+/// Reports how the last push in `journal` superseded the checkout, if it did.
+pub(super) fn superseded_in(
+    journal: &[JournalRecord],
+    (directory, loaded, git): (&Utf8Path, &Loaded, Option<&GitCheckout>),
+    store: &mut MeshStore,
+) -> Result<Option<Superseded>, StoreError> {
     let ours = Origin {
         declaration: loaded.digest,
-        commit,
+        commit: git.map(|checkout| checkout.commit.clone()),
         edited: edited(directory, loaded),
-        version,
+        version: this_version(),
     };
-    let journal = compared_entries(store, MAX_JOURNAL_ENTRIES, counts_secrets)?;
     let mut entries = journal.iter().rev().map(|record| &record.entry);
     let Some(last) = entries.find(|entry| entry.push.is_some()) else {
         return Ok(None);
@@ -201,7 +107,7 @@ fn compare(
     {
         return Ok(other_branch().or(found));
     }
-    Ok(match superseded(&journal, &ours, relation) {
+    Ok(match superseded(journal, &ours, relation) {
         found @ Some(Superseded::Version { .. } | Superseded::Commit { .. }) => found,
         found => other_branch().or(found),
     })
@@ -209,15 +115,10 @@ fn compare(
 
 /// The last entries, without the pushes that took no version from their checkout. A later grid may have stored data that
 /// this one would drop, so its pushes all count.
-fn compared_entries(
-    store: &mut MeshStore,
-    count: usize,
-    counts_secrets: bool,
-) -> Result<Vec<JournalRecord>, StoreError> {
+fn compared_entries(store: &mut MeshStore, count: usize) -> Result<Vec<JournalRecord>, StoreError> {
     let mut records = store.journal(count)?;
     records.retain(|JournalRecord { entry, .. }| {
         !entry.keeps_versions
-            || (counts_secrets && entry.changes_secrets)
             || entry
                 .version
                 .parse()

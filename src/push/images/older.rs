@@ -15,7 +15,7 @@ pub(super) fn deployed_time(
     name: &ServiceName,
     key: Digest,
 ) -> Option<Timestamp> {
-    if inputs.deploy.allows_older_images || inputs.deploy.recovers {
+    if inputs.deploy.allows_older || inputs.deploy.recovers {
         return None;
     }
     let records = state.deployments.images.of(name).iter();
