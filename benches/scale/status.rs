@@ -60,7 +60,6 @@ fn journal_pushes(store: &mut MeshStore, first: u64, last: u64) {
             identity: None,
             taken_out: Vec::new(),
             keeps_versions: false,
-            changes_secrets: false,
             branch: None,
             ci: None,
             command: "push --behind".to_owned(),

@@ -24,11 +24,19 @@ pub(crate) struct Deployed {
     pub predecessors: BTreeMap<ServiceName, BTreeSet<ServiceName>>,
     /// The secrets whose values the store can give. It never has a command or a variable.
     pub secrets: BTreeMap<SecretName, SecretSource>,
-    /// The digests of the last values that pushes without code have replaced, the oldest first.
+    /// The last values that pushes without code have replaced, the oldest first.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub replaced_secrets: BTreeMap<SecretName, Vec<Digest>>,
+    pub replaced_secrets: BTreeMap<SecretName, Vec<ReplacedValue>>,
     /// The stored form of each version that a note names.
     pub versions: BTreeMap<Digest, Chunks>,
+}
+
+/// A former value of a secret.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ReplacedValue {
+    pub digest: Digest,
+    /// The push that replaced it.
+    pub push: u64,
 }
 
 /// An entry, and the one that may replace it.
@@ -141,8 +149,20 @@ impl Deployed {
         notes.filter_map(move |note| note.secrets.get(secret).copied())
     }
 
-    /// Notes the values of `secrets` that an instance had `before`, and no longer has. Returns whether there are any.
-    pub fn note_replaced(&mut self, before: &Self, secrets: &[&SecretName]) -> bool {
+    /// The push that replaced a checkout's `value` of `secret`, unless that value is deployed again.
+    pub fn push_that_replaced(
+        &self,
+        secret: &SecretName,
+        value: impl FnOnce() -> Option<Digest>,
+    ) -> Option<u64> {
+        let (replaced, value) = (self.replaced_secrets.get(secret)?, value()?);
+        let held: BTreeSet<_> = self.digests_of(secret).flatten().collect();
+        let found = replaced.iter().find(|one| one.digest == value)?;
+        (held != BTreeSet::from([value])).then_some(found.push)
+    }
+
+    /// Notes the values of `secrets` that an instance had `before` `push`, and no longer has. Returns whether there are any.
+    pub fn note_replaced(&mut self, before: &Self, secrets: &[&SecretName], push: u64) -> bool {
         const KEPT_VALUES: usize = 16;
         let mut has_replaced = false;
         for (service, notes) in &self.instances {
@@ -155,8 +175,8 @@ impl Deployed {
                         continue;
                     };
                     let replaced = self.replaced_secrets.entry(secret.clone()).or_default();
-                    replaced.retain(|one| ![old, new].contains(one));
-                    replaced.push(old);
+                    replaced.retain(|one| ![old, new].contains(&one.digest));
+                    replaced.push(ReplacedValue { digest: old, push });
                     replaced.drain(..replaced.len().saturating_sub(KEPT_VALUES));
                     has_replaced = true;
                 }

@@ -178,9 +178,6 @@ pub struct Entry {
     /// Whether the push took no version from the checkout, so that later checkouts are not compared with it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_versions: bool,
-    /// Whether such a push delivered a new value of a `file` secret, which an older checkout may lack.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub changes_secrets: bool,
     /// The version of grid.
     pub version: String,
     /// The command's outcome.

@@ -295,6 +295,21 @@ fn a_secret_that_failed_to_deploy_does_not_block_an_older_clones_rollback() {
 }
 
 #[test]
+fn a_discarded_commit_with_a_secret_does_not_block_a_later_revert() {
+    require!("git");
+    let clones = Clones::with_secret();
+    clones.commit_secret("origin", "key-two");
+    clones.run("origin", "push --keep-versions").exits(0);
+    clones.commit_secret("clone", "key-three");
+    clones.run("clone", "push --keep-versions").exits(0);
+    clones.commit_secret("clone", "key-four");
+    clones.run("clone", "push --keep-versions").exits(0);
+    clones.git("clone", "revert --no-edit HEAD");
+    clones.run("clone", "push --keep-versions").exits(0);
+    clones.assert_secret("key-three");
+}
+
+#[test]
 fn only_its_author_can_undo_an_uncommitted_secret() {
     require!("git");
     let clones = Clones::with_secret();

@@ -257,7 +257,6 @@ impl Context {
             identity: Some(identity),
             taken_out: Vec::new(),
             keeps_versions: false,
-            changes_secrets: false,
             branch: None,
             ci: who::ci_job(),
             command: self.typed.clone(),

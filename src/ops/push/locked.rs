@@ -179,10 +179,9 @@ pub(crate) fn run_push<F: Frontend>(
 
     let awaits_restore = request.purpose == Purpose::Installation
         && pushed.as_ref().is_ok_and(PushResult::allows_restore);
-    let mut entry = frontend.entry(&writing, (!awaits_restore).then_some(&pushed));
-    let replaced = (!request.records_checkout()).then(|| record_replaced_secrets(&mut writing));
-    entry.changes_secrets = matches!(replaced, Some(Ok(true)));
+    let entry = frontend.entry(&writing, (!awaits_restore).then_some(&pushed));
     let journaled = log.commit(&mut writing.store, marked(entry));
+    let replaced = (!request.records_checkout()).then(|| record_replaced_secrets(&mut writing));
     let result = pushed?;
     journaled?;
     replaced.transpose()?;

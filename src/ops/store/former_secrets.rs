@@ -10,11 +10,8 @@ use crate::compose::sources::Sources;
 use crate::mesh::{CheckoutState, Loaded, SecretSource};
 use crate::ops::git::GitCheckout;
 use crate::push::{CurrentSecrets, Record, Superseded, superseded_copy};
-use crate::store::{Entry, MeshStore, State, Store as _, StoreError};
+use crate::store::{Entry, JournalRecord, MeshStore, State, Store as _, StoreError};
 use crate::types::SecretName;
-
-/// The number of pushes with new secrets that a checkout is compared with. Each comparison runs git.
-const COMPARED_PUSHES: usize = 16;
 
 /// The secrets of a checkout that a later push has replaced.
 pub(crate) struct FormerSecrets {
@@ -24,15 +21,14 @@ pub(crate) struct FormerSecrets {
     pub copies: BTreeMap<SecretName, SecretSource>,
 }
 
-/// A checkout that is newer than the pushes with new secrets has returned to a former value on purpose. `author` is
-/// `user@host`.
+/// A checkout that is newer than the replacing push has returned to its value on purpose. `author` is `user@host`.
 pub(crate) fn find_former_secrets(
     checkout: (&Utf8Path, &Loaded, Option<&GitCheckout>),
     author: &str,
     (state, store): (&State, &mut MeshStore),
     sources: &dyn Sources,
 ) -> Result<Option<FormerSecrets>, StoreError> {
-    let (_, loaded, git) = checkout;
+    let (_, loaded, _) = checkout;
     if file_secrets(loaded).next().is_none() {
         return Ok(None);
     }
@@ -42,40 +38,40 @@ pub(crate) fn find_former_secrets(
         state,
         sources,
     };
-    let is_replaced = |name: &&SecretName| {
-        let replaced = deployed.replaced_secrets.get(*name);
-        replaced.is_some_and(|all| {
-            let held: BTreeSet<_> = deployed.digests_of(name).flatten().collect();
-            let own = secrets.current(name);
-            own.is_some_and(|own| all.contains(&own) && held != BTreeSet::from([own]))
-        })
-    };
-    let names: BTreeSet<_> = file_secrets(loaded).filter(is_replaced).collect();
-    if names.is_empty() {
-        return Ok(None);
-    }
-    deployed.secrets.retain(|name, _| names.contains(name));
-
-    // The last push alone would not do: it may be a recovery from this very checkout.
-    let mut journal = store.journal(MAX_JOURNAL_ENTRIES)?;
-    journal.retain(|record| !record.entry.keeps_versions || record.entry.changes_secrets);
-    let pushes = journal.iter().enumerate().rev();
-    let pushes = pushes.filter(|(_, record)| record.entry.changes_secrets);
-    for (index, record) in pushes.take(COMPARED_PUSHES) {
-        let superseded = if lacks_uncommitted_changes(git, author, &record.entry) {
-            superseded_copy(&record.entry)
-        } else {
-            superseded_in(journal.get(..=index).unwrap_or_default(), checkout, store)?
-        };
-        if let Some(replaced_by) = superseded {
-            let copies = deployed.secrets;
-            return Ok(Some(FormerSecrets {
-                replaced_by,
-                copies,
-            }));
+    let mut replaced_by = None;
+    let mut names = BTreeSet::new();
+    for name in file_secrets(loaded) {
+        if let Some(push) = deployed.push_that_replaced(name, || secrets.current(name))
+            && let Some(superseded) = superseded_by_push(push, checkout, author, store)?
+        {
+            replaced_by = Some(superseded);
+            names.insert(name);
         }
     }
-    Ok(None)
+    deployed.secrets.retain(|name, _| names.contains(name));
+    Ok(replaced_by.map(|replaced_by| FormerSecrets {
+        replaced_by,
+        copies: deployed.secrets,
+    }))
+}
+
+/// The last push would not do for this comparison: it may be a recovery from this very checkout.
+fn superseded_by_push(
+    push: u64,
+    checkout @ (_, _, git): (&Utf8Path, &Loaded, Option<&GitCheckout>),
+    author: &str,
+    store: &mut MeshStore,
+) -> Result<Option<Superseded>, StoreError> {
+    let mut journal = store.journal(MAX_JOURNAL_ENTRIES)?;
+    journal.retain(|JournalRecord { entry, .. }| {
+        entry.push == Some(push) || (entry.push < Some(push) && !entry.keeps_versions)
+    });
+    let mut entries = journal.iter().map(|record| &record.entry);
+    match entries.rfind(|entry| entry.push == Some(push)) {
+        None => Ok(None),
+        Some(entry) if lacks_uncommitted_changes(git, author, entry) => Ok(superseded_copy(entry)),
+        Some(_) => superseded_in(&journal, checkout, store),
+    }
 }
 
 /// Whether someone else made `push` from this commit with changes. Its own author may have undone them on purpose.
@@ -85,19 +81,21 @@ fn lacks_uncommitted_changes(git: Option<&GitCheckout>, author: &str, push: &Ent
         && commits.is_some_and(|(ours, theirs)| ours.commit.hash == theirs.hash && theirs.dirty)
 }
 
-/// Records the values of secrets that a push without code has just replaced. Returns whether there are any.
-pub(crate) fn record_replaced_secrets(writing: &mut Writing) -> Result<bool, StoreError> {
+/// Records the values of secrets that a push without code has just replaced.
+pub(crate) fn record_replaced_secrets(writing: &mut Writing) -> Result<(), StoreError> {
     let names: Vec<_> = file_secrets(&writing.loaded).collect();
     if names.is_empty() || writing.loaded.checkout_state == CheckoutState::Outdated {
-        return Ok(false);
+        return Ok(());
     }
     let state = writing.store.load()?;
     let (before, mut record) = (Record::load(&writing.state)?, Record::load(&state)?);
-    let has_replaced = record.deployed.note_replaced(&before.deployed, &names);
-    if has_replaced {
+    if record
+        .deployed
+        .note_replaced(&before.deployed, &names, state.push)
+    {
         writing.store.commit(&record.into_changes(&state))?;
     }
-    Ok(has_replaced)
+    Ok(())
 }
 
 /// A push stores its copies before it sends. After a failure, this drops those whose value no machine has taken.

@@ -218,7 +218,6 @@ mod tests {
                     identity: None,
                     taken_out: Vec::new(),
                     keeps_versions: false,
-                    changes_secrets: false,
                     branch: None,
                     ci: None,
                     command: String::new(),

@@ -171,7 +171,6 @@ pub fn entry(n: u64) -> Entry {
         identity: None,
         taken_out: Vec::new(),
         keeps_versions: false,
-        changes_secrets: false,
         branch: None,
         ci: None,
         command: format!("grid push node-{n}"),
