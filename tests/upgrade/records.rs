@@ -1,4 +1,4 @@
-//! The records and fields that are new in 0.3.0 keep their effect. ad0f8681 and 0ab937ea wrote them.
+//! The records and fields that are new in 0.3.0 keep their effect. ad0f8681 and a835f41f wrote them.
 //! `generate-records.sh` and `generate-marks.sh` in `fixtures/upgrade` describe the fixtures.
 
 use std::fs;
@@ -22,7 +22,7 @@ impl Mesh {
     }
 
     fn import_marked(directory: &'static str) -> Self {
-        let fixture = Fixture::unpack_at("0ab937ea-marks", "/tmp/grid-upgrade-marks");
+        let fixture = Fixture::unpack_at("a835f41f-marks", "/tmp/grid-upgrade-marks");
         Self::import_from(fixture, directory)
     }
 
