@@ -25,7 +25,7 @@ pub(crate) use basis::Basis;
 pub(crate) use data_records::update_records;
 pub(crate) use deployed::deployed_machine;
 pub(crate) use former_secrets::{
-    drop_undelivered_secrets, find_former_secrets, record_replaced_secrets,
+    drop_undelivered_secrets, record_replaced_secrets, would_revert_secret,
 };
 pub(crate) use identity::IdentityLoader;
 pub(crate) use stale_checkout::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};

@@ -10,7 +10,8 @@ use crate::cli::ui::Line;
 use crate::compose::sources::Sources;
 use crate::mesh::{CheckoutState, Loaded, SourceNeed};
 use crate::ops::git::GitCheckout;
-use crate::ops::store::{Basis, Reading, find_former_secrets, superseded_by};
+use crate::ops::store::{Basis, Reading, superseded_by};
+use crate::push::Record;
 use crate::store::{MeshStore, State};
 use crate::types::SecretName;
 use crate::types::text::short_list;
@@ -43,7 +44,12 @@ impl Context {
         let (folder, mut loaded) = (reading.folder.as_path(), reading.loaded.clone());
         if reading.has_store {
             let sources: Arc<dyn Sources> = self.sources_of(folder, &loaded, &[]);
-            let stored = (&reading.state, &mut self.open_reading(folder, "read")? as _);
+            let record = Record::load(&reading.state)?;
+            let stored = (
+                &reading.state,
+                record,
+                &mut self.open_reading(folder, "read")? as _,
+            );
             Basis::deployed([]).apply((folder, &mut loaded), stored, &sources, false)?;
             loaded.mesh.nodes.clone_from(&reading.loaded.mesh.nodes);
         }
@@ -77,21 +83,27 @@ impl Context {
     ) -> Result<(), CommandError> {
         if !self.basis.is_checkout() {
             let sources: Arc<dyn Sources> = self.sources_of(folder, loaded, &[]);
-            if !is_superseded && !self.basis.allows_older() {
-                let (checkout, author) = ((folder, &*loaded, git), self.holder("").who);
-                if let Some(former) =
-                    find_former_secrets(checkout, &author, (state, store), &*sources)?
-                {
-                    self.report_kept_secrets(former.copies.keys().collect());
-                    loaded.mesh.secrets.extend(former.copies);
-                }
+            let record = Record::load(state)?;
+            if !is_superseded {
+                let kept = self.basis.keep_deployed_secrets(
+                    (folder, loaded, git),
+                    &self.holder("").who,
+                    (state, &record.deployed, store),
+                    &*sources,
+                )?;
+                self.report_kept_secrets(&kept);
             }
-            (self.basis).apply((folder, loaded), (state, store), &sources, is_superseded)?;
+            (self.basis).apply(
+                (folder, loaded),
+                (state, record, store),
+                &sources,
+                is_superseded,
+            )?;
         }
         self.check_errors(loaded)
     }
 
-    fn report_kept_secrets(&self, names: Vec<&SecretName>) {
+    fn report_kept_secrets(&self, names: &[SecretName]) {
         if !names.is_empty() && self.shown_kept_secrets.set(()).is_ok() {
             let names = short_list(names);
             self.ui.stderr_printer()(&Line::note(format!(

@@ -16,7 +16,7 @@ use crate::delivery::{Dispatch, Gate};
 use crate::mesh::persist_directories::directories_without_slash;
 use crate::ops::accounts::reused;
 use crate::ops::private_sources;
-use crate::ops::store::{Reading, find_former_secrets, superseded_by};
+use crate::ops::store::{Reading, superseded_by, would_revert_secret};
 use crate::ops::unfetched::Unfetched;
 use crate::push::plan::Plan;
 use crate::push::{
@@ -63,9 +63,9 @@ impl<'a> DryRun<'a> {
         let checks_secrets = !request.deploy.works_from_record() && !request.allows_older;
         if let Some(store) = real.as_mut().filter(|_| checks_secrets) {
             let checkout = (directory.as_path(), loaded, git);
-            let former =
-                find_former_secrets(checkout, &frontend.author(), (state, store), &*sources)?;
-            refuse_superseded(former.map(|former| former.replaced_by))?;
+            let reverted =
+                would_revert_secret(checkout, &frontend.author(), (state, store), &*sources)?;
+            refuse_superseded(reverted)?;
         }
         let mut unfetched = None;
         if scope.is_everything() {

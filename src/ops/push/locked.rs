@@ -21,8 +21,8 @@ use crate::ops::lint::{push_warnings, servers_left_open};
 use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::private_sources;
 use crate::ops::store::{
-    Writing, drop_undelivered_secrets, find_former_secrets, record_checkout,
-    record_replaced_secrets, update_records,
+    Writing, drop_undelivered_secrets, record_checkout, record_replaced_secrets, update_records,
+    would_revert_secret,
 };
 use crate::ops::swim_keys;
 use crate::ops::unfetched::Unfetched;
@@ -72,8 +72,8 @@ pub(crate) fn run_push<F: Frontend>(
     let (store, state) = (&mut writing.store, &writing.state);
     if delivers_versions && !request.allows_older {
         let checkout = (directory.as_path(), loaded, writing.git.as_ref());
-        let former = find_former_secrets(checkout, &frontend.author(), (state, store), &*files)?;
-        refuse_superseded(former.map(|former| former.replaced_by))?;
+        let reverted = would_revert_secret(checkout, &frontend.author(), (state, store), &*files)?;
+        refuse_superseded(reverted)?;
     }
     let mut rejected_hosts = RejectedHosts::default();
     if delivers_versions {

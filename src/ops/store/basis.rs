@@ -4,11 +4,15 @@ use std::sync::Arc;
 
 use camino::Utf8Path;
 
+use super::former_secrets::find_former_secrets;
 use super::uncommitted::drop_committed_holds;
 use crate::compose::sources::Sources;
 use crate::mesh::{CheckoutState, Loaded, Mesh, Selector, Service, select};
+use crate::ops::git::GitCheckout;
 use crate::push::{DeployOptions, DeployedMesh, Record, adopt};
-use crate::store::{State, Store, StoreError};
+use crate::state::deployed::Deployed;
+use crate::store::{MeshStore, State, Store, StoreError};
+use crate::types::SecretName;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) enum Basis {
@@ -48,15 +52,34 @@ impl Basis {
         matches!(self, Self::Deployed { deploy, .. } if deploy.takes_network())
     }
 
-    pub fn allows_older(&self) -> bool {
-        matches!(self, Self::Deployed { deploy, .. } if deploy.allows_older)
+    /// Gives `loaded` the deployed copy of each secret that it would revert, so that an emergency goes on. Returns their names.
+    pub fn keep_deployed_secrets(
+        &self,
+        (folder, loaded, git): (&Utf8Path, &mut Loaded, Option<&GitCheckout>),
+        author: &str,
+        (state, deployed, store): (&State, &Deployed, &mut MeshStore),
+        sources: &dyn Sources,
+    ) -> Result<Vec<SecretName>, StoreError> {
+        if matches!(self, Self::Deployed { deploy, .. } if deploy.allows_older) {
+            return Ok(Vec::new());
+        }
+        let stored = (state, deployed, store);
+        let former = find_former_secrets((folder, loaded, git), author, stored, sources)?;
+        let mut kept = Vec::new();
+        for name in former.into_keys() {
+            if let Some(copy) = deployed.secrets.get(&name) {
+                loaded.mesh.secrets.insert(name.clone(), copy.clone());
+                kept.push(name);
+            }
+        }
+        Ok(kept)
     }
 
     /// Puts this basis in place of the declared mesh of `loaded`, unless nothing is deployed.
     pub fn apply(
         &self,
         (folder, loaded): (&Utf8Path, &mut Loaded),
-        (state, store): (&State, &mut dyn Store),
+        (state, mut record, store): (&State, Record, &mut dyn Store),
         sources: &Arc<dyn Sources>,
         is_superseded: bool,
     ) -> Result<(), StoreError> {
@@ -72,7 +95,6 @@ impl Basis {
         }
         deploy.checkout = loaded.checkout_state;
         let (checkout, has_errors) = (&loaded.mesh, loaded.service_errors.is_some());
-        let mut record = Record::load(state)?;
         if has_errors && record.deployed.settings.deployed.is_none() {
             return Ok(());
         }

@@ -1,6 +1,6 @@
 //! Keeps a checkout from bringing back the value of a `file` secret that a push without code has replaced.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use camino::Utf8Path;
 
@@ -10,49 +10,47 @@ use crate::compose::sources::Sources;
 use crate::mesh::{CheckoutState, Loaded, SecretSource};
 use crate::ops::git::GitCheckout;
 use crate::push::{CurrentSecrets, Record, Superseded, superseded_copy};
+use crate::state::deployed::Deployed;
 use crate::store::{Entry, JournalRecord, MeshStore, State, Store as _, StoreError};
 use crate::types::SecretName;
 
-/// The secrets of a checkout that a later push has replaced.
-pub(crate) struct FormerSecrets {
-    /// The reason to refuse a deploy.
-    pub replaced_by: Superseded,
-    /// The deployed sources of those secrets, with which an emergency goes on.
-    pub copies: BTreeMap<SecretName, SecretSource>,
-}
-
-/// A checkout that is newer than the replacing push has returned to its value on purpose. `author` is `user@host`.
-pub(crate) fn find_former_secrets(
-    checkout: (&Utf8Path, &Loaded, Option<&GitCheckout>),
+/// Reports the push whose secret a deploy from this checkout would revert. `author` is `user@host`.
+pub(crate) fn would_revert_secret(
+    checkout @ (_, loaded, _): (&Utf8Path, &Loaded, Option<&GitCheckout>),
     author: &str,
     (state, store): (&State, &mut MeshStore),
     sources: &dyn Sources,
-) -> Result<Option<FormerSecrets>, StoreError> {
-    let (_, loaded, _) = checkout;
+) -> Result<Option<Superseded>, StoreError> {
     if file_secrets(loaded).next().is_none() {
         return Ok(None);
     }
-    let (mesh, mut deployed) = (&loaded.mesh, Record::load(state)?.deployed);
+    let deployed = Record::load(state)?.deployed;
+    let former = find_former_secrets(checkout, author, (state, &deployed, store), sources)?;
+    Ok(former.into_values().next_back())
+}
+
+/// The secrets whose value in this checkout a later push has replaced. A checkout that is newer than that push has
+/// returned to its value on purpose.
+pub(super) fn find_former_secrets(
+    checkout @ (_, loaded, _): (&Utf8Path, &Loaded, Option<&GitCheckout>),
+    author: &str,
+    (state, deployed, store): (&State, &Deployed, &mut MeshStore),
+    sources: &dyn Sources,
+) -> Result<BTreeMap<SecretName, Superseded>, StoreError> {
     let secrets = CurrentSecrets {
-        mesh,
+        mesh: &loaded.mesh,
         state,
         sources,
     };
-    let mut replaced_by = None;
-    let mut names = BTreeSet::new();
+    let mut former = BTreeMap::new();
     for name in file_secrets(loaded) {
         if let Some(push) = deployed.push_that_replaced(name, || secrets.current(name))
             && let Some(superseded) = superseded_by_push(push, checkout, author, store)?
         {
-            replaced_by = Some(superseded);
-            names.insert(name);
+            former.insert(name.clone(), superseded);
         }
     }
-    deployed.secrets.retain(|name, _| names.contains(name));
-    Ok(replaced_by.map(|replaced_by| FormerSecrets {
-        replaced_by,
-        copies: deployed.secrets,
-    }))
+    Ok(former)
 }
 
 /// The last push would not do for this comparison: it may be a recovery from this very checkout.
