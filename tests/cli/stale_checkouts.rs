@@ -229,6 +229,20 @@ fn a_deploy_from_an_older_clone_brings_no_replaced_secret_back() {
     clones.commit_secret("clone", "key-three");
     clones.run("clone", "push atlas").exits(0);
     clones.assert_secret("key-three");
+
+    // A commit that this clone lacks returns to the former value, so the clone must confirm its own.
+    clones.git("origin", "pull ../clone");
+    clones.commit_secret("clone", "key-four");
+    clones.run("clone", "push --keep-versions").exits(0);
+    clones.commit_secret("origin", "key-three");
+    clones
+        .run("origin", "push --keep-versions --older")
+        .exits(0);
+    clones.assert_secret("key-three");
+    clones.run("clone", "push atlas").exits(7);
+    clones.assert_secret("key-three");
+    clones.run("clone", "push atlas --older").exits(0);
+    clones.assert_secret("key-four");
 }
 
 #[test]
@@ -277,6 +291,9 @@ fn a_push_that_records_the_older_clone_does_not_end_the_guard_of_a_secret() {
 
     clones.run("clone", "push --keep-versions --older").exits(0);
     clones.assert_secret("key-one");
+    // That does not lock out the newer checkout.
+    clones.run("origin", "push atlas").exits(0);
+    clones.assert_secret("key-two");
 }
 
 #[test]
