@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the p99 latency of the route that grid generates with plain `leastconn`.
 
-The route comes from a push to a bare machine, which needs root and `tests/setup`.
+The route comes from a push to a bare machine, which needs root and `tests/setup`. One seed takes six minutes.
 
 Each trial has three sites on loopback addresses. A site has HAProxy, a daemon with default settings, and one backend per
 setup, which serves a fixed number of requests at once and queues the rest. All setups of a trial get the same requests at
