@@ -2,6 +2,20 @@
 //!
 //! Each database, and each machine's set of persistent paths, has one live copy. The store names it before any writer
 //! can reach it.
+//!
+//! A server may have been reinstalled or restored since the last push. So a push inspects it before a service starts to
+//! use it, and before its accounts change. A server that does not answer keeps its consumers, and gets no new one.
+//!
+//! | Outdated copy | Detection |
+//! |---|---|
+//! | Left by a move or a restore | Each new copy gets a higher number, which the server and the store both keep ([`decision`]) |
+//! | A clone, at a machine's new address | A clone has every earlier marker. So the push writes a fresh value at the old address, and looks for it at the new one |
+//! | A machine that was reset to a snapshot | Its fence token is older than the store's |
+//! | The same, after a migration from another machine | Such a migration leaves no token, so the push writes its number on the database's machine |
+//!
+//! A move or a restore is a [`transfer`]. One commit to the store makes the new copies live, for all the data of a
+//! consumer, which cannot run with half of it moved. After a crash, the next push, move, restore or backup finishes the
+//! transfer if that commit exists, and otherwise undoes it. Until then, nothing is sent to the machines involved.
 
 pub(crate) mod action;
 pub(crate) mod archive;

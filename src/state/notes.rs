@@ -26,7 +26,7 @@ pub struct ReleaseNotes {
 pub(crate) struct Note {
     /// `None` if an earlier release of grid delivered the service, and its version cannot be told.
     pub version: Option<Digest>,
-    /// A keyed digest of each value. Likewise `None` if it cannot be told.
+    /// A digest of each value, keyed with the store's ID. Likewise `None` if it cannot be told.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<SecretName, Option<Digest>>,
 }

@@ -1,4 +1,4 @@
-# The receiver runs on a machine to receive a release or to answer a query. docs/internals/receiver.md is the overview.
+# The receiver runs on a machine to receive a release or to answer a query. delivery/mod.rs has the overview.
 # messages.sh lists the messages, and main.sh the files of the root.
 # script.rs joins these files and fragments of src/shell_library, without comments and indentation, after the
 # request_* fields that protocol/request.rs defines. main.sh has the entry points.
