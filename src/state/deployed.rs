@@ -1,6 +1,7 @@
 //! The deployed record: the mesh as its machines have acknowledged it. Commands that do not deploy work from it.
 //!
-//! These types are stored, so they may only gain optional fields.
+//! These types are stored, so they may only gain optional fields. Entries are stored parsed: the same TOML could later
+//! give other settings, if grid's defaults or the files that it names change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -200,6 +201,7 @@ impl Deployed {
     }
 
     /// Takes in the releases that the machines have acknowledged. Returns the services whose entry has changed.
+    /// A push may die before it calls this, so every reader of the record does.
     pub fn acknowledge(&mut self, fleet: &Fleet) -> BTreeSet<ServiceName> {
         let mut changed = BTreeSet::new();
         for (node, machine) in fleet {

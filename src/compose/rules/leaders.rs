@@ -120,7 +120,7 @@ fn held_by_leader(
     })
 }
 
-/// Holds the services that share a changed input with a version that has not succeeded.
+/// Holds the services that share a changed input with a version that has not succeeded. A faulty input could break them all.
 fn hold_shared_changes(
     world: &World<'_>,
     goals: &mut Goals,

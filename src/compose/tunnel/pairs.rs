@@ -1,4 +1,4 @@
-//! Rule 11, tunnels: accept, test, then route.
+//! Rule 11, tunnels: accept, test, then route. Traffic in a broken tunnel would disconnect two machines.
 //!
 //! A machine routes to a peer once both have acknowledged each other and their tunnel has carried TCP. It then keeps the
 //! route while `encrypt` is on. It accepts a peer for as long as that peer may route to it.
