@@ -64,6 +64,19 @@ pub(crate) fn committed_text(directory: &Utf8Path, file: &Utf8Path) -> Option<St
     String::from_utf8(bytes).ok()
 }
 
+/// Whether git tracks all of `files`, which are relative to `directory`.
+pub(crate) fn is_tracked(directory: &Utf8Path, files: &[&Utf8Path]) -> bool {
+    query_files(directory, &["ls-files", "--error-unmatch"], files).is_some()
+}
+
+/// Whether `files` are as in `commit`, and no later commit of the checked-out history has changed them.
+pub(crate) fn is_unchanged_since(directory: &Utf8Path, commit: &str, files: &[&Utf8Path]) -> bool {
+    let later = format!("{commit}..HEAD");
+    let changes = ["rev-list", "-1", "--full-history", "--no-merges", &later];
+    query_files(directory, &["diff", "--quiet", commit], files).is_some()
+        && query_files(directory, &changes, files).is_some_and(|found| found.is_empty())
+}
+
 /// Whether `directory` is in a shallow clone in which `theirs` is neither in the history of `ours` nor a parent of it.
 pub(crate) fn is_cut_off(directory: &Utf8Path, ours: &str, theirs: &str) -> bool {
     let shallow = query(directory, &["rev-parse", "--is-shallow-repository"]);
@@ -109,6 +122,12 @@ pub fn commit_relation(directory: &Utf8Path, ours: &str, theirs: &str) -> Option
 
 fn query(directory: &Utf8Path, arguments: &[&str]) -> Option<String> {
     String::from_utf8(run(directory, arguments, TIMEOUT, MAX_OUTPUT_BYTES)?).ok()
+}
+
+fn query_files(directory: &Utf8Path, arguments: &[&str], files: &[&Utf8Path]) -> Option<String> {
+    let mut arguments = [arguments, &["--"]].concat();
+    arguments.extend(files.iter().map(|file| file.as_str()));
+    query(directory, &arguments)
 }
 
 fn parse(output: &str) -> Option<GitCheckout> {

@@ -87,7 +87,7 @@ pub(crate) use rollout::rollback::{
 };
 pub(crate) use superseded::{
     CommitRelation, History, Origin, Repository, Superseded, compare_checkout, superseded,
-    superseded_branch, superseded_copy,
+    superseded_branch, superseded_copy, superseded_secret,
 };
 pub(crate) use survey::{Reason, Survey, survey};
 pub(crate) use tunnel::handshakes::HandshakeTest;

@@ -342,6 +342,94 @@ fn only_its_author_can_undo_an_uncommitted_secret() {
 }
 
 #[test]
+fn an_uncommitted_secret_outlasts_later_commits_and_its_authors_other_clone() {
+    require!("git");
+    let clones = Clones::with_secret();
+    clones.write_secret("origin", "key-two");
+    clones.run("origin", "push --keep-versions").exits(0);
+    clones.run("clone", "push atlas").exits(7);
+
+    clones.commit("clone", "web2", "web3");
+    clones.git("", "clone --no-local clone job");
+    clones
+        .run_as("runner", "job", "push atlas")
+        .exits(7)
+        .prints("replaced the secret pay");
+    clones.run_as("runner", "job", "rollback web").exits(0);
+    clones.run("origin", "rollback web --end").exits(0);
+    clones.assert_secret("key-two");
+
+    // The remedy.
+    clones.git("origin", "commit -am secret");
+    clones.git("job", "pull --no-rebase --no-edit ../origin");
+    clones.run_as("runner", "job", "push atlas").exits(0);
+    clones.assert_secret("key-two");
+}
+
+#[test]
+fn a_revert_that_arrives_together_with_its_commit_returns_to_the_secret() {
+    require!("git");
+    for is_committed_first in [true, false] {
+        let clones = Clones::with_secret();
+        clones.write_secret("origin", "key-two");
+        if is_committed_first {
+            clones.git("origin", "commit -am secret");
+        }
+        clones.run("origin", "push --keep-versions").exits(0);
+        if !is_committed_first {
+            clones.git("origin", "commit -am secret");
+        }
+        clones.git("origin", "revert --no-edit HEAD");
+        clones.git("clone", "pull");
+        clones.run_as("omar", "clone", "push atlas").exits(0);
+        clones.assert_secret("key-one");
+    }
+}
+
+#[test]
+fn without_git_a_former_secret_returns_only_from_a_file_that_was_put_back() {
+    require!("git");
+    let run_script = |clones: &Clones, script: &str| {
+        let mut shell = clones.bench.around("sh");
+        assert!(shell.args(["-ec", script]).status().unwrap().success());
+    };
+    for script in [
+        "rm -r origin/.git",
+        "rm -r clone/.git",
+        "rm -r origin/.git clone/.git",
+        "git -C origin rm -q --cached ops/pay.age; git -C clone rm -q --cached ops/pay.age",
+    ] {
+        let clones = Clones::with_secret();
+        run_script(&clones, script);
+        clones.write_secret("origin", "key-two");
+        clones.run("origin", "push --keep-versions").exits(0);
+        clones.run_as("omar", "clone", "push atlas").exits(7);
+        clones.run_as("omar", "clone", "rollback web").exits(0);
+        clones.assert_secret("key-two");
+
+        run_script(&clones, "cp -p clone/ops/pay.age origin/ops");
+        clones.run("origin", "push --keep-versions").exits(0);
+        clones.assert_secret("key-one");
+    }
+}
+
+#[test]
+fn a_declaration_may_name_the_former_file_of_a_secret_again() {
+    require!("git");
+    let clones = Clones::with_secret();
+    let path = |name| clones.bench.path("origin/ops").join(name);
+    std::fs::copy(path("pay.age"), path("old.age")).unwrap();
+    clones.git("origin", "add ops/old.age");
+    clones.commit_secret("origin", "key-two");
+    clones.run("origin", "push --keep-versions").exits(0);
+    clones.edit("origin", "pay.age", "old.age");
+    clones
+        .run_as("omar", "origin", "push --keep-versions")
+        .exits(0);
+    clones.assert_secret("key-one");
+}
+
+#[test]
 fn a_secret_from_outside_the_repository_stops_no_deploy_of_another_branch() {
     require!("git");
     let clones = Clones::new();

@@ -284,6 +284,9 @@ pub(in crate::cli) fn superseded_hint(found: &Superseded) -> &'static str {
         Superseded::Declaration { .. } => {
             "push the newer declaration (`grid history` shows who pushed it and from where)"
         }
+        Superseded::Secret { .. } => {
+            "get the secret's new file from the author of that push, and push again"
+        }
         Superseded::Version { .. } => "upgrade grid and push again",
     }
 }

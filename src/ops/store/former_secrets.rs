@@ -1,15 +1,17 @@
 //! Keeps a checkout from bringing back the value of a `file` secret that a push without code has replaced.
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt as _;
 
 use camino::Utf8Path;
+use jiff::Timestamp;
 
 use super::Writing;
 use super::stale_checkout::{MAX_JOURNAL_ENTRIES, superseded_in};
 use crate::compose::sources::Sources;
 use crate::mesh::{CheckoutState, Loaded, SecretSource};
-use crate::ops::git::GitCheckout;
-use crate::push::{CurrentSecrets, Record, Superseded, superseded_copy};
+use crate::ops::git::{self, GitCheckout};
+use crate::push::{CurrentSecrets, Record, Superseded, superseded_secret};
 use crate::state::deployed::Deployed;
 use crate::store::{Entry, JournalRecord, MeshStore, State, Store as _, StoreError};
 use crate::types::SecretName;
@@ -44,39 +46,72 @@ pub(super) fn find_former_secrets(
     };
     let mut former = BTreeMap::new();
     for name in file_secrets(loaded) {
-        if let Some(push) = deployed.push_that_replaced(name, || secrets.current(name))
-            && let Some(superseded) = superseded_by_push(push, checkout, author, store)?
-        {
-            former.insert(name.clone(), superseded);
-        }
+        let Some(push) = deployed.push_that_replaced(name, || secrets.current(name)) else {
+            continue;
+        };
+        // The last push would not do for the comparison: it may be a recovery from this very checkout.
+        let mut journal = store.journal(MAX_JOURNAL_ENTRIES)?;
+        journal.retain(|JournalRecord { entry, .. }| {
+            entry.push == Some(push) || (entry.push < Some(push) && !entry.keeps_versions)
+        });
+        let mut entries = journal.iter().map(|record| &record.entry);
+        let Some(entry) = entries.rfind(|entry| entry.push == Some(push)) else {
+            continue;
+        };
+        let files = deciding_files(name, loaded, deployed);
+        let superseded = match superseded_in(&journal, checkout, store)? {
+            None if has_missed_edit(entry, &files, checkout, author) => {
+                superseded_secret(entry, name)
+            }
+            found => found,
+        };
+        former.extend(superseded.map(|found| (name.clone(), found)));
     }
     Ok(former)
 }
 
-/// The last push would not do for this comparison: it may be a recovery from this very checkout.
-fn superseded_by_push(
-    push: u64,
-    checkout @ (_, _, git): (&Utf8Path, &Loaded, Option<&GitCheckout>),
-    author: &str,
-    store: &mut MeshStore,
-) -> Result<Option<Superseded>, StoreError> {
-    let mut journal = store.journal(MAX_JOURNAL_ENTRIES)?;
-    journal.retain(|JournalRecord { entry, .. }| {
-        entry.push == Some(push) || (entry.push < Some(push) && !entry.keeps_versions)
-    });
-    let mut entries = journal.iter().map(|record| &record.entry);
-    match entries.rfind(|entry| entry.push == Some(push)) {
-        None => Ok(None),
-        Some(entry) if lacks_uncommitted_changes(git, author, entry) => Ok(superseded_copy(entry)),
-        Some(_) => superseded_in(&journal, checkout, store),
+/// The files whose edit would return to the former value: the secret's file, or the declaration if it names another one.
+fn deciding_files<'a>(
+    name: &SecretName,
+    loaded: &'a Loaded,
+    deployed: &Deployed,
+) -> Vec<&'a Utf8Path> {
+    match (loaded.mesh.secrets.get(name), deployed.secrets.get(name)) {
+        (Some(SecretSource::AgeFile(ours)), Some(SecretSource::AgeCopy { path, .. }))
+            if ours == path =>
+        {
+            vec![ours]
+        }
+        _ => loaded.files.iter().map(AsRef::as_ref).collect(),
     }
 }
 
-/// Whether someone else made `push` from this commit with changes. Its own author may have undone them on purpose.
-fn lacks_uncommitted_changes(git: Option<&GitCheckout>, author: &str, push: &Entry) -> bool {
-    let commits = git.zip(push.commit.as_ref());
-    push.who != author
-        && commits.is_some_and(|(ours, theirs)| ours.commit.hash == theirs.hash && theirs.dirty)
+/// Whether `push` deployed an edit of `files` that no commit has, and that this checkout has not undone on purpose.
+fn has_missed_edit(
+    push: &Entry,
+    files: &[&Utf8Path],
+    (directory, _, git): (&Utf8Path, &Loaded, Option<&GitCheckout>),
+    author: &str,
+) -> bool {
+    let is_untouched = files
+        .iter()
+        .all(|file| is_older(&directory.join(file), push.started));
+    match git.and(push.commit.as_ref()) {
+        // Git's files are fresh in each clone, so their times show only the author's own undoing.
+        Some(theirs) if git::is_tracked(directory, files) => {
+            (is_untouched || push.who != author)
+                && git::is_unchanged_since(directory, &theirs.hash, files)
+        }
+        _ => is_untouched,
+    }
+}
+
+/// Uses the change time, since restoring a file with `mv` or `cp -p` keeps its modification time.
+fn is_older(file: &Utf8Path, time: Timestamp) -> bool {
+    let time = (time.as_second(), time.subsec_nanosecond().into());
+    [file.symlink_metadata(), file.metadata()]
+        .into_iter()
+        .all(|found| found.is_ok_and(|found| (found.ctime(), found.ctime_nsec()) < time))
 }
 
 /// Records the values of secrets that a push without code has just replaced.

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use semver::Version;
 
 use crate::store::{Entry, GitCommit, JournalRecord};
-use crate::types::Digest;
+use crate::types::{Digest, SecretName};
 
 /// The declaration to push and the grid version pushing it.
 #[derive(Debug, Clone)]
@@ -95,6 +95,11 @@ pub enum Superseded {
         "this declaration is an earlier version, and {later} deployed a different one: pushing would undo the later changes"
     )]
     Declaration { later: Later },
+    /// A push has replaced a secret through an edit that is in no commit.
+    #[error(
+        "{later} replaced the secret {name}, and this checkout lacks that edit: pushing would bring the former value back"
+    )]
+    Secret { later: Later, name: SecretName },
     /// The last push used a newer grid, which may compose machines differently.
     #[error(
         "{later} was made with grid {theirs}, and this is grid {ours}: pushing could undo changes made by the newer version"
@@ -174,6 +179,16 @@ pub(crate) fn superseded_copy(last: &Entry) -> Option<Superseded> {
         who: last.who.clone(),
     };
     Some(Superseded::Declaration { later })
+}
+
+/// The refusal for a checkout that lacks the edit by which `push` replaced the secret `name`.
+pub(crate) fn superseded_secret(push: &Entry, name: &SecretName) -> Option<Superseded> {
+    let later = Later {
+        push: push.push?,
+        who: push.who.clone(),
+    };
+    let name = name.clone();
+    Some(Superseded::Secret { later, name })
 }
 
 /// The refusal for a checkout of the branch `ours`, if the push `last` came from another one. `is_cut_off` tells whether
