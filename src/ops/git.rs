@@ -64,9 +64,22 @@ pub(crate) fn committed_text(directory: &Utf8Path, file: &Utf8Path) -> Option<St
     String::from_utf8(bytes).ok()
 }
 
-/// Whether git tracks all of `files`, which are relative to `directory`.
-pub(crate) fn is_tracked(directory: &Utf8Path, files: &[&Utf8Path]) -> bool {
-    query_files(directory, &["ls-files", "--error-unmatch"], files).is_some()
+/// Whether all of `files` are regular files of the repository of `directory`, not links or parts of a submodule.
+pub(crate) fn tracks_directly(directory: &Utf8Path, files: &[&Utf8Path]) -> bool {
+    let listed = query_files(
+        directory,
+        &["ls-files", "--stage", "--error-unmatch"],
+        files,
+    );
+    listed.is_some_and(|listed| listed.lines().all(|line| line.starts_with("100")))
+}
+
+/// Whether any repository tracks the file to which `path` leads.
+pub(crate) fn is_versioned(path: &Utf8Path) -> bool {
+    path.canonicalize_utf8().is_ok_and(|file| {
+        let parts = file.parent().zip(file.file_name());
+        parts.is_some_and(|(directory, name)| tracks_directly(directory, &[name.into()]))
+    })
 }
 
 /// Whether `files` are as in `commit`, and no later commit of the checked-out history has changed them.

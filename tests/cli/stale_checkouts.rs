@@ -54,6 +54,11 @@ impl Clones {
         assert!(output.status.success(), "{arguments}: {output:?}");
     }
 
+    fn shell(&self, script: &str) {
+        let status = self.bench.around("sh").args(["-ec", script]).status();
+        assert!(status.unwrap().success(), "{script}");
+    }
+
     fn edit(&self, clone: &str, old: &str, new: &str) {
         for file in ["mesh.toml", "page"] {
             let path = format!("{clone}/ops/{file}");
@@ -389,10 +394,6 @@ fn a_revert_that_arrives_together_with_its_commit_returns_to_the_secret() {
 #[test]
 fn without_git_a_former_secret_returns_only_from_a_file_that_was_put_back() {
     require!("git");
-    let run_script = |clones: &Clones, script: &str| {
-        let mut shell = clones.bench.around("sh");
-        assert!(shell.args(["-ec", script]).status().unwrap().success());
-    };
     for script in [
         "rm -r origin/.git",
         "rm -r clone/.git",
@@ -400,17 +401,48 @@ fn without_git_a_former_secret_returns_only_from_a_file_that_was_put_back() {
         "git -C origin rm -q --cached ops/pay.age; git -C clone rm -q --cached ops/pay.age",
     ] {
         let clones = Clones::with_secret();
-        run_script(&clones, script);
+        clones.shell(script);
         clones.write_secret("origin", "key-two");
         clones.run("origin", "push --keep-versions").exits(0);
         clones.run_as("omar", "clone", "push atlas").exits(7);
         clones.run_as("omar", "clone", "rollback web").exits(0);
         clones.assert_secret("key-two");
 
-        run_script(&clones, "cp -p clone/ops/pay.age origin/ops");
+        clones.shell("cp -p clone/ops/pay.age origin/ops");
         clones.run("origin", "push --keep-versions").exits(0);
         clones.assert_secret("key-one");
     }
+}
+
+#[test]
+fn a_revert_returns_to_a_secret_behind_a_link() {
+    require!("git");
+    let clones = Clones::with_secret();
+    clones.shell("cd origin/ops; mv pay.age real.age; ln -s real.age pay.age");
+    clones.git("origin", "add .");
+    clones.git("origin", "commit -m link");
+    clones.git("clone", "pull");
+    clones.commit_secret("origin", "key-two");
+    clones.run("origin", "push --keep-versions").exits(0);
+    clones.git("origin", "revert --no-edit HEAD");
+    clones.git("clone", "pull");
+    clones.run_as("omar", "clone", "push atlas").exits(0);
+    clones.assert_secret("key-one");
+}
+
+#[test]
+fn putting_its_directory_back_returns_to_a_secret() {
+    require!("git");
+    let clones = Clones::with_secret();
+    clones.shell("cd origin/ops; mkdir old; cp pay.age old");
+    clones.write_secret("origin", "key-two");
+    clones.shell("cd origin/ops; mkdir keys; mv pay.age keys");
+    clones.edit("origin", "pay.age", "keys/pay.age");
+    clones.run("origin", "push --keep-versions").exits(0);
+    clones.assert_secret("key-two");
+    clones.shell("cd origin/ops; rm -r keys; mv old keys");
+    clones.run("origin", "push --keep-versions").exits(0);
+    clones.assert_secret("key-one");
 }
 
 #[test]

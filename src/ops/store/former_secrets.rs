@@ -95,22 +95,29 @@ fn has_missed_edit(
 ) -> bool {
     let is_untouched = files
         .iter()
-        .all(|file| is_older(&directory.join(file), push.started));
-    match git.and(push.commit.as_ref()) {
-        // Git's files are fresh in each clone, so their times show only the author's own undoing.
-        Some(theirs) if git::is_tracked(directory, files) => {
-            (is_untouched || push.who != author)
-                && git::is_unchanged_since(directory, &theirs.hash, files)
-        }
-        _ => is_untouched,
-    }
+        .all(|file| is_older(directory, file, push.started));
+    let is_versioned = |file: &&Utf8Path| git::is_versioned(&directory.join(file));
+    let commits = git.zip(push.commit.as_ref());
+    let Some((ours, theirs)) = commits.filter(|_| files.iter().all(is_versioned)) else {
+        return is_untouched;
+    };
+    let has_no_later_edit = if git::tracks_directly(directory, files) {
+        git::is_unchanged_since(directory, &theirs.hash, files)
+    } else {
+        ours.commit.hash == theirs.hash && theirs.dirty
+    };
+    // Git's files are fresh in each clone, so their times show only the author's own undoing.
+    has_no_later_edit && (is_untouched || push.who != author)
 }
 
-/// Uses the change time, since restoring a file with `mv` or `cp -p` keeps its modification time.
-fn is_older(file: &Utf8Path, time: Timestamp) -> bool {
+/// Whether `file` and the links and directories that lead to it are as they were at `time`.
+/// It reads change times, since `mv` and `cp -p` keep the modification time.
+fn is_older(directory: &Utf8Path, file: &Utf8Path, time: Timestamp) -> bool {
     let time = (time.as_second(), time.subsec_nanosecond().into());
-    [file.symlink_metadata(), file.metadata()]
-        .into_iter()
+    file.ancestors()
+        .filter(|path| path.file_name().is_some())
+        .map(|path| directory.join(path))
+        .flat_map(|path| [path.symlink_metadata(), path.metadata()])
         .all(|found| found.is_ok_and(|found| (found.ctime(), found.ctime_nsec()) < time))
 }
 
