@@ -126,6 +126,7 @@ expect "$before" invocations '*.service'
 expect "/beat/back /beat/front" sh -c "grep -o '^/beat/[a-z]*' '$B/hook' | sort | xargs"
 grep -qF "/chat/$CHAT?m={{.text}} " "$B/hook" || fail "the URL has changed on its way"
 posts_are 'shop on back: this is a test\..*' 'shop: maria@.* ran `grid push`: succeeded\.'
+expect_format aa5c690b-samples/tested-urls at box sh -c "grep '' /srv/back/setup/.grid-watch.*"
 grid 0 push --behind
 posts_are
 

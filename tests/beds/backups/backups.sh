@@ -55,6 +55,7 @@ fi
 
 order shop 10
 restore_beside "$B/db.age"
+expect_format aa5c690b-samples/copy-name echo "$copy"
 expect 2 in_copy 'SELECT sum(n) FROM orders'
 [ "$KIND" = postgresql ] || expect 0 admin db1 "SELECT COUNT(*) FROM (SELECT EVENT_SCHEMA AS s FROM information_schema.EVENTS
   UNION SELECT TRIGGER_SCHEMA FROM information_schema.TRIGGERS) objects WHERE s = '$copy'"

@@ -122,6 +122,7 @@ in_app 'head -c 11M /dev/urandom >media/video
   sh data postgresql "CREATE TABLE logs AS SELECT repeat(md5(n::text), 32) FROM generate_series(1, 25000) n"'
 edit '$a schedule = "*:*:0/10"'
 grid 0 push --behind
+expect_format aa5c690b-samples/tested-backup-key at atlas grep -H '' $root/setup/.grid-backup.tested
 within 120 has_uploads db queue maria app
 edit '$d'
 grid 0 push --behind

@@ -67,14 +67,16 @@ all_jobs_run() {
   within 60 is "$(sort -n "$B/queued")" finished
 }
 is_move_idle() { [ -e "$B/stopped" ] || [ ! -d "/proc/$mover" ]; }
-move_until() { # NOTE MACHINE
+run_until() { # NOTE ARGUMENT...
   rm -f "$B/stopped"
-  GRID_STOP_AT=$1 GRID_STOP_FILE=$B/stopped "$GRID" --mesh "$MESH" move queue "$2" >"$OUT" 2>&1 </dev/null &
+  GRID_STOP_AT=$1 GRID_STOP_FILE=$B/stopped "$GRID" --mesh "$MESH" "${@:2}" >"$OUT" 2>&1 </dev/null &
   mover=$!
   within 180 is_move_idle
-  [ -e "$B/stopped" ] || fail "the move ended before: $1"
+  [ -e "$B/stopped" ] || fail "the $2 ended before: $1"
 }
-kill_move() { move_until "$@" && kill -KILL $mover && { wait $mover 2>/dev/null || :; }; }
+kill_run() { kill -KILL $mover && { wait $mover 2>/dev/null || :; }; }
+move_until() { run_until "$1" move queue "$2"; } # NOTE MACHINE
+kill_move() { move_until "$@" && kill_run; }
 reinstall() {
   ssh-keygen -q -f "$HOME/.ssh/known_hosts" -R "$(address "$1")" >/dev/null 2>&1
   bare down "$1"
@@ -444,6 +446,13 @@ projects() {
   edit 's/port = 1[0-9]*/port = 16399/'
   grid 4 push --all
   expect blog redis_of blog "GET owner"
+  run_until copying move
+  kill_run
+  ! at one redis-cli -eu "$former" GET owner >/dev/null 2>&1 || fail "the former server accepted a writer during a move"
+  expect_format aa5c690b-samples/shut-accounts at one sh -c "cd /var/lib/grid/blog && grep -H '' setup/.*.shut-* && ls .transfer.*"
+  grid 4 push --all
+  expect blog redis_of blog "GET owner"
+  seen "a push reopened the former server after a killed move"
   grid 0 restore redis "$B/blog.age" --yes
   grid 0 push --behind
   expect 16399 in_project blog 'cat bindings/redis/port'

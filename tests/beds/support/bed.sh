@@ -201,6 +201,14 @@ expect() {
   found=$("$@" 2>&1) || :
   [ "$found" = "$wanted" ] || fail "$*: $found, not $wanted"
 }
+# The command must print a record as an earlier grid wrote it, apart from the digits of digests and times. The bed then
+# shows that this grid reads the record. GRID_UPDATE=1 saves a missing sample. A changed format needs a migration.
+expect_format() { # SAMPLE COMMAND...
+  local sample=$REPOSITORY/tests/fixtures/upgrade/$1 mask='s/\b[0-9a-f]{4,}\b/HEX/g' found
+  found=$("${@:2}") && [ "$found" ] || fail "${*:2}: no record"
+  [ -e "$sample" ] || [ -z "${GRID_UPDATE-}" ] || echo "$found" | install -Dm 644 /dev/stdin "$sample"
+  expect "$(sed -E "$mask" "$sample")" sed -E "$mask" <<<"$found"
+}
 within() {
   local end=$((SECONDS + $1))
   shift

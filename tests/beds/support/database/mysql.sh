@@ -63,6 +63,7 @@ block_copy() {
   SETTINGS=${SETTINGS:-$login}
 }
 unblock_copy() { admin "GRANT TRIGGER ON elsewhere.t TO '$1'; GRANT TRIGGER ON *.* TO operator"; }
+print_inheritance() { admin "SELECT * FROM _grid.marks WHERE type = 'inherits' AND mark LIKE '% $1' ORDER BY name"; }
 kind_steps() {
   # The account has been revoked and issued again.
   has_settings

@@ -58,6 +58,7 @@ grant_elsewhere() {
 read_elsewhere() { connect "$1" "$(entry "$1" uri | sed "s,$PORT/shop,$PORT/elsewhere,")" "SELECT $2 FROM t"; }
 block_copy() { admin 'ALTER DATABASE elsewhere ALLOW_CONNECTIONS false'; }
 unblock_copy() { admin 'ALTER DATABASE elsewhere ALLOW_CONNECTIONS true'; }
+print_inheritance() { admin "SELECT shobj_description(oid, 'pg_authid') FROM pg_roles WHERE rolname = '$1'"; }
 kind_steps() {
   # The account has been revoked and issued again.
   has_settings

@@ -23,6 +23,7 @@ inheritance() {
   push 4
   refused "$LOGIN_FAILED" get former first
   returns 1 get reports first
+  expect_format "aa5c690b-samples/$KIND-inheritance" print_inheritance bed.reports.3
   unblock_copy bed.reports.3
   push
   returns 5 read_elsewhere reports n
