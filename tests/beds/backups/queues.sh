@@ -74,7 +74,7 @@ run_until() { # NOTE ARGUMENT...
   within 180 is_move_idle
   [ -e "$B/stopped" ] || fail "the $2 ended before: $1"
 }
-kill_run() { kill -KILL $mover && { wait $mover 2>/dev/null || :; }; }
+kill_run() { kill -KILL "$mover" && { wait "$mover" 2>/dev/null || :; }; }
 move_until() { run_until "$1" move queue "$2"; } # NOTE MACHINE
 kill_move() { move_until "$@" && kill_run; }
 reinstall() {
