@@ -404,6 +404,7 @@ fn without_git_a_former_secret_returns_only_from_a_file_that_was_put_back() {
         clones.shell(script);
         clones.write_secret("origin", "key-two");
         clones.run("origin", "push --keep-versions").exits(0);
+        clones.shell("touch clone/ops/notes");
         clones.run_as("omar", "clone", "push atlas").exits(7);
         clones.run_as("omar", "clone", "rollback web").exits(0);
         clones.assert_secret("key-two");

@@ -1,6 +1,7 @@
 //! Keeps a checkout from bringing back the value of a `file` secret that a push without code has replaced.
 
 use std::collections::BTreeMap;
+use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
 
 use camino::Utf8Path;
@@ -95,7 +96,7 @@ fn has_missed_edit(
 ) -> bool {
     let is_untouched = files
         .iter()
-        .all(|file| is_older(directory, file, push.started));
+        .all(|file| is_older(&directory.join(file), push.started));
     let is_versioned = |file: &&Utf8Path| git::is_versioned(&directory.join(file));
     let commits = git.zip(push.commit.as_ref());
     let Some((ours, theirs)) = commits.filter(|_| files.iter().all(is_versioned)) else {
@@ -112,13 +113,19 @@ fn has_missed_edit(
 
 /// Whether `file` and the links and directories that lead to it are as they were at `time`.
 /// It reads change times, since `mv` and `cp -p` keep the modification time.
-fn is_older(directory: &Utf8Path, file: &Utf8Path, time: Timestamp) -> bool {
+fn is_older(file: &Utf8Path, time: Timestamp) -> bool {
     let time = (time.as_second(), time.subsec_nanosecond().into());
-    file.ancestors()
-        .filter(|path| path.file_name().is_some())
-        .map(|path| directory.join(path))
-        .flat_map(|path| [path.symlink_metadata(), path.metadata()])
-        .all(|found| found.is_ok_and(|found| (found.ctime(), found.ctime_nsec()) < time))
+    let is_unchanged = |found: Metadata| {
+        let changed = (found.ctime(), found.ctime_nsec());
+        // A new entry gives a directory two equal times, unlike moving the directory.
+        changed < time || (found.is_dir() && changed == (found.mtime(), found.mtime_nsec()))
+    };
+    file.canonicalize_utf8().is_ok_and(|target| {
+        file.ancestors()
+            .chain(target.ancestors())
+            .filter(|path| path.file_name().is_some())
+            .all(|path| path.symlink_metadata().is_ok_and(is_unchanged))
+    })
 }
 
 /// Records the values of secrets that a push without code has just replaced.
