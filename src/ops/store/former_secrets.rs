@@ -96,7 +96,7 @@ fn has_missed_edit(
 ) -> bool {
     let is_untouched = files
         .iter()
-        .all(|file| is_older(&directory.join(file), push.started));
+        .all(|file| is_older(directory, file, push.started));
     let is_versioned = |file: &&Utf8Path| git::is_versioned(&directory.join(file));
     let commits = git.zip(push.commit.as_ref());
     let Some((ours, theirs)) = commits.filter(|_| files.iter().all(is_versioned)) else {
@@ -111,21 +111,24 @@ fn has_missed_edit(
     has_no_later_edit && (is_untouched || push.who != author)
 }
 
-/// Whether `file` and the links and directories that lead to it are as they were at `time`.
+/// Whether `file` and its directories below `directory` are as they were at `time`. A link could hide a change.
 /// It reads change times, since `mv` and `cp -p` keep the modification time.
-fn is_older(file: &Utf8Path, time: Timestamp) -> bool {
+fn is_older(directory: &Utf8Path, file: &Utf8Path, time: Timestamp) -> bool {
     let time = (time.as_second(), time.subsec_nanosecond().into());
     let is_unchanged = |found: Metadata| {
         let changed = (found.ctime(), found.ctime_nsec());
         // A new entry gives a directory two equal times, unlike moving the directory.
-        changed < time || (found.is_dir() && changed == (found.mtime(), found.mtime_nsec()))
+        let has_new_entry = found.is_dir() && changed == (found.mtime(), found.mtime_nsec());
+        !found.is_symlink() && (changed < time || has_new_entry)
     };
-    file.canonicalize_utf8().is_ok_and(|target| {
-        file.ancestors()
-            .chain(target.ancestors())
-            .filter(|path| path.file_name().is_some())
-            .all(|path| path.symlink_metadata().is_ok_and(is_unchanged))
-    })
+    file.ancestors()
+        .filter(|path| path.file_name().is_some())
+        .all(|path| {
+            directory
+                .join(path)
+                .symlink_metadata()
+                .is_ok_and(is_unchanged)
+        })
 }
 
 /// Records the values of secrets that a push without code has just replaced.
