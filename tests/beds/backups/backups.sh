@@ -244,7 +244,7 @@ has_total staging/shop 202
 seen "a plain push waited, a killed move was undone, and a move carried the data"
 
 outside_accounts_work 20
-[ "$KIND" != mysql ] || expect "$(cat "$(binding web shop db)/username")@%" as shop 'SELECT DEFINER FROM information_schema.TRIGGERS'
+[ "$KIND" != mysql ] || expect bed.shop.6@% as shop 'SELECT DEFINER FROM information_schema.TRIGGERS'
 grid 0 issue db/admin --outside --access read
 grid 0 rotate db/analyst
 grid 0 push --behind
