@@ -105,19 +105,21 @@ fn has_missed_edit(
     let has_no_later_edit = if git::tracks_directly(directory, files) {
         git::is_unchanged_since(directory, &theirs.hash, files)
     } else {
+        // This history does not show the edits of a link's target or inside a submodule.
         ours.commit.hash == theirs.hash && theirs.dirty
     };
-    // Git's files are fresh in each clone, so their times show only the author's own undoing.
+    // A new clone also has recent file times, so a recent time counts as an undo only for the push's author.
     has_no_later_edit && (is_untouched || push.who != author)
 }
 
-/// Whether `file` and its directories below `directory` are as they were at `time`. A link could hide a change.
+/// Whether `file` and its directories below `directory` are as they were at `time`.
+/// False if any of them is a link, whose target may have changed.
 /// It reads change times, since `mv` and `cp -p` keep the modification time.
 fn is_older(directory: &Utf8Path, file: &Utf8Path, time: Timestamp) -> bool {
     let time = (time.as_second(), time.subsec_nanosecond().into());
     let is_unchanged = |found: Metadata| {
         let changed = (found.ctime(), found.ctime_nsec());
-        // A new entry gives a directory two equal times, unlike moving the directory.
+        // Adding a file sets a directory's ctime and mtime together. Renaming the directory sets only its ctime.
         let has_new_entry = found.is_dir() && changed == (found.mtime(), found.mtime_nsec());
         !found.is_symlink() && (changed < time || has_new_entry)
     };
