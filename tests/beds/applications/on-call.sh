@@ -15,6 +15,8 @@
 # shellcheck source=tests/beds/support/on-call-maintenance.sh
 . "$BEDS/support/on-call-maintenance.sh"
 
+[ "$engine" != podman ] || preinstall podman web1
+preinstall postgresql web2
 machines web1 web2
 install_engine web1 &
 grid 0 init "$B/fresh"

@@ -35,6 +35,7 @@ finish_job() {
   within 30 is inactive unit app.report ActiveState
 }
 
+preinstall python3 box
 machines box
 at box mkdir /srv/gates
 grid 0 init "$B/fresh"

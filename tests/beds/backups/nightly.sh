@@ -10,6 +10,8 @@
 . "$BEDS/support/bare.sh"
 # shellcheck source=tests/beds/support/minio.sh
 . "$BEDS/support/minio.sh"
+preinstall postgresql atlas
+preinstall mariadb-server web
 machines atlas
 BM_DISK_SIZE=2G machines web
 MINIO_HOST=$BM_NET.1

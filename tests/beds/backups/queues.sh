@@ -10,6 +10,7 @@
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/bare.sh
 . "$BEDS/support/bare.sh"
+preinstall python3 one
 machines one two
 tar -xzf "$REPOSITORY/tests/fixtures/upgrade/b2ef576b-tunnels.tar.gz" -C "$B" ./identity.txt ./backups
 mv "$B/backups" "$B/backups-of-b2ef576b"

@@ -53,6 +53,7 @@ postgresql_job() {
     DO 'BEGIN WHILE NOT EXISTS (SELECT FROM gate) LOOP PERFORM pg_sleep(0.2); END LOOP; END'"
 }
 
+preinstall postgresql box
 machines box
 grid 0 init "$B/fresh"
 mkdir "$MESH/app" "$MESH/batch"

@@ -64,25 +64,10 @@ install_servers() {
   install_on template "$servers"
   at template systemctl disable --quiet --now postgresql mariadb mariadb.socket
 }
-save_layer() { # DIRECTORY FUNCTION
-  [ ! -d "$1" ] || return 0
-  machines template
-  "$2"
-  bare save template "$1"
-  bare down template
-  MACHINES=()
-}
-digest=$(echo "$packages $extras $servers" | cat - "$BM_DIR/repo/debs/Packages" "$BEDS/support/containers.sh" | sha256sum)
-layer=$BM_DIR/layer-${digest:0:12}
-digest=$(declare -f install_servers | sha256sum)
-server_layer=$layer-${digest:0:12}
-{
-  flock --timeout 1200 9
-  save_layer "$layer" install_tools 9>&-
-  export BM_LAYER=$layer
-  [ -z "$extras" ] || save_layer "$server_layer" install_servers 9>&-
-} 9>"$BM_DIR/layer.lock"
-export SERVER_LAYERS=$server_layer:$layer BM_DISK_SIZE=2g
+cache_layer "$packages $extras $(declare -f allow_containers)" install_tools
+export BM_LAYER=$LAYER
+[ -z "$extras" ] || cache_layer "$servers" install_servers
+export SERVER_LAYERS=$LAYER:$BM_LAYER BM_DISK_SIZE=2g
 
 machines ca
 start_authority

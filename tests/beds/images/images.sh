@@ -138,6 +138,7 @@ if [[ $BED_VARIANT = *+faults ]]; then
   exit
 fi
 
+[ "$engine" != podman ] || preinstall podman builder
 machines builder
 install_engine builder
 build_on builder

@@ -223,6 +223,7 @@ deployed_server() {
   seen "they moved to another port, after a killed move had been undone"
 }
 
+preinstall postgresql box
 machines box old
 grid 0 init "$B/fresh"
 for scenario in new_servers reopened_servers unusual_machine shared_server own_server deployed_server; do "$scenario"; done

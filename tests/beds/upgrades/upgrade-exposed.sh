@@ -92,6 +92,8 @@ survives_rollback_and_cut() { # STATUS
   sed -i s/second/first/ "$MESH/shop.py"
 }
 
+preinstall postgresql data
+preinstall python3 web
 tunnel_machines data web
 grid 0 init "$B/fresh"
 cat >"$MESH/shop.py" <<'END'

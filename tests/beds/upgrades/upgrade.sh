@@ -31,6 +31,8 @@ assert_store_opens() {
   says "app may be drained on one"
 }
 
+preinstall postgresql one
+preinstall python3 two
 machines one two
 restore one gunicorn haproxy postgresql &
 restore two gunicorn
