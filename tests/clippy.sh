@@ -4,7 +4,8 @@
 case " $* " in
 *" --crate-type lib "*" incremental="*) exec "$@" ;;
 # A full run repays an optimised library. A profile would optimise the tests too, which takes longer than it saves.
-*" --crate-type lib "*) exec "$@" -C opt-level=1 -C lto=off -C debug-assertions=on ;;
+# At level 1, the library would call its dependencies' unoptimised copies of generic functions.
+*" --crate-type lib "*) exec "$@" -C opt-level=2 -C lto=off -C debug-assertions=on ;;
 esac
 # The tests start thousands of processes, and relocating the debug build takes a third of each start.
 [ "$(uname)" != Linux ] || set -- "$@" -C relocation-model=static
