@@ -2,8 +2,8 @@
 # Machines that have only a minimal Debian, systemd and sshd (bare-machines.sh). Source it after bed.sh.
 #
 #   machines NAME…      boots them; `address NAME` prints one's address. The first is $BM_NET.11
-#   preinstall PACKAGES NAME…   before `machines`: they boot with what their first push would install for PACKAGES,
-#                       except the servers and podman. For beds whose subject is not that installation
+#   preinstall PACKAGES NAME…   call it before `machines`. Those machines boot with PACKAGES and their dependencies,
+#                       but without PostgreSQL, MariaDB and podman. Do not use it to test a first installation
 #   at NAME CMD…        runs CMD on the machine, as root
 #   get NAME PATH…      the body of an HTTP response; PATH may start with a port
 #   bare VERB ARG…      see bare-machines.sh
@@ -51,11 +51,12 @@ save_layer() { # COMMAND...
   bare down template
   unset 'MACHINES[-1]'
 }
-# ssl-cert makes a key for the machine's name.
+# ssl-cert is left out too, since every machine would get the template's key and host name from it.
 install_dependencies() { # PACKAGE...
   at template sh -es "$@" >"$OUT" 2>&1 <<'END' || fail "failed to install the dependencies of $*"
 apt-get -qq update
-apt-get --simulate install "$@" | awk '/^Inst/ && $2 !~ /^(postgresql|mariadb|podman|ssl-cert)/ { print $2 }' |
+plan=$(apt-get --simulate install "$@")
+echo "$plan" | awk '/^Inst/ && $2 !~ /^(postgresql|mariadb|podman|ssl-cert)/ { print $2 }' |
   DEBIAN_FRONTEND=noninteractive xargs apt-get -qq install --no-install-recommends
 rm -f /var/lib/apt/lists/*_*
 END
